@@ -164,7 +164,7 @@ struct api_job {
     api_handler done; /* then, on the loop; finishes the request */
     void *data;
     bool ends_session; /* work may add an identity to the session, which no later job must have */
-    bool waits;        /* work waits for other processes, so such jobs get only some of the workers */
+    bool waits;        /* work waits for other processes, so such jobs have a limit of their own */
 };
 /* It uses api_on_gone. False: ZooKeeper is unreachable, or too many jobs are queued; neither function is called, and
  * the request is finished. */

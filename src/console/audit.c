@@ -64,7 +64,7 @@ void api_write_started(const struct api_write *write)
 
 void audit_finish(struct api_request *r, int status, const json_t *response)
 {
-    bool is_stored = status < 400 || status == 424; /* a drain that is not in effect */
+    bool is_stored = status < 400 || status == 424; /* a drain or a rule that is not in effect */
     const char *result = status == 0 || status == 504 ? "unknown" : is_stored ? "success" : "failure";
 
     for (size_t i = 0; i < r->writes.len; i++)

@@ -52,7 +52,7 @@ struct console {
     struct list requests, queued_jobs, idle_workers;
     struct watched_set *watched;
     struct feeds *feeds;
-    size_t waiter_count, stream_count, job_count, waiting_job_count, worker_count;
+    size_t waiter_count, stream_count, job_count, waiting_job_count, busy_job_count;
     uint64_t responses[6]; /* by the first digit of the status */
     uint64_t failed_logins;
     char write_ids[WRITE_IDS_KEPT][WRITE_ID_SIZE]; /* a ring of the latest X-Quoll-Write-Id */

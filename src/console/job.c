@@ -7,7 +7,8 @@
 #include "base/thread.h"
 #include "znodes/channel.h"
 
-enum { WORKERS_MAX = 8, WAITING_JOBS_MAX = 5, JOBS_MAX = 256, WORKER_IDLE_MS = 30000 };
+/* Each running job has a worker. A drain spends most of its time waiting for callers' caches, so many can run at once. */
+enum { BUSY_JOBS_MAX = 8, WAITING_JOBS_MAX = 20, JOBS_MAX = 256, WORKER_IDLE_MS = 30000 };
 
 struct console_job {
     struct list link; /* in the queue */
@@ -95,7 +96,6 @@ static void worker_order(struct job_worker *w, struct console_job *job)
     list_remove(&w->link);
     uv_timer_stop(&w->idle);
     w->job = job;
-    w->console->worker_count -= !job;
     atomic_store(&w->order, job);
     uv_async_send(&w->ordered);
 }
@@ -105,15 +105,21 @@ static void worker_on_idle(uv_timer_t *t)
     worker_order(t->data, NULL);
 }
 
+static bool job_may_start(const struct console *c, const struct api_job *job)
+{
+    return job->waits ? c->waiting_job_count < WAITING_JOBS_MAX : c->busy_job_count < BUSY_JOBS_MAX;
+}
+
 static void worker_take_next(struct job_worker *w)
 {
     struct console *c = w->console;
 
     for (struct list *it = c->queued_jobs.next; it != &c->queued_jobs; it = it->next) {
         struct console_job *job = CONTAINER_OF(it, struct console_job, link);
-        if (job->job.waits && c->waiting_job_count == WAITING_JOBS_MAX)
+        if (!job_may_start(c, &job->job))
             continue;
         c->waiting_job_count += job->job.waits;
+        c->busy_job_count += !job->job.waits;
         list_remove(&job->link);
         worker_order(w, job);
         return;
@@ -173,6 +179,7 @@ static void worker_on_reported(uv_async_t *a)
     struct api_request *r = w->job->request;
     api_handler done = w->job->job.done;
     w->console->waiting_job_count -= w->job->job.waits;
+    w->console->busy_job_count -= !w->job->job.waits;
     free(w->job);
     w->console->job_count--;
     r->job = NULL;
@@ -211,7 +218,6 @@ static int worker_spawn(struct console *c, struct failure *err)
     uv_timer_init(c->ctx.loop, &w->idle);
     uv_async_init(c->ctx.loop, &w->reported, worker_on_reported);
     w->ordered.data = w->idle.data = w->reported.data = w;
-    c->worker_count++;
     c->open_parts++;
     list_push_front(&c->idle_workers, &w->link);
     rc = uv_thread_create(&w->thread, worker_thread, w);
@@ -239,7 +245,7 @@ bool api_run_job(struct api_request *r, struct api_job job)
         api_fail(r, 503, "throttled", "too many long operations are waiting: the limit is %d; try again", JOBS_MAX);
         return false;
     }
-    if (list_empty(&c->idle_workers) && c->worker_count < WORKERS_MAX && worker_spawn(c, &err) < 0) {
+    if (list_empty(&c->idle_workers) && job_may_start(c, &job) && worker_spawn(c, &err) < 0) {
         api_fail(r, 503, "unavailable", "cannot open a ZooKeeper session: %s", err.text);
         return false;
     }

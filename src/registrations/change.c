@@ -162,6 +162,25 @@ struct listed_endpoints change_instances(const struct change *c)
     return all;
 }
 
+const char *change_unconfirmed_ports(struct change *c, json_t *emptied, const struct strs *may_empty)
+{
+    const char *port, *ports = "";
+    bool is_covered = true;
+    struct strs sorted = { 0 };
+    json_t *unused;
+
+    json_object_foreach(emptied, port, unused)
+    {
+        is_covered &= may_empty && strs_has(may_empty, port);
+        strs_add(&sorted, port);
+    }
+    strs_sort(&sorted);
+    for (size_t i = 0; i < sorted.len; i++)
+        ports = arena_printf(&c->memory, "%s%s%s", ports, i > 0 ? ", " : "", sorted.items[i]);
+    strs_done(&sorted);
+    return is_covered ? NULL : ports;
+}
+
 void change_warn(struct change *c, const char *fmt, ...)
 {
     va_list ap;
@@ -357,7 +376,7 @@ static int change_note_edits(const struct change *c)
 int change_store(struct change *c)
 {
     int err = change_resolve_current(c);
-    int64_t end_ms = MAX(change_end_ms(c), clock_mono_ms() + STORE_MIN_MS);
+    int64_t end_ms = MAX(MAX(change_end_ms(c), c->start_ms + STORE_MIN_MS), clock_mono_ms() + CHANGE_ANSWER_MS);
 
     if (err != 0)
         return err;

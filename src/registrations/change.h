@@ -68,6 +68,9 @@ bool change_concerns_any(const struct change *c);
 struct listed_endpoints change_instances(const struct change *c); /* of the concerned names; owns only the array */
 void change_add_op(struct change_multi *multi, struct stored_cluster *k,
                    struct quoll_op op); /* copies its path and value */
+/* emptied: its keys are the ports that lose their last ready instance, as NAME:PORT. Returns NULL if may_empty, which may
+ * be NULL, has them all. Otherwise returns all of them, sorted and separated by ", ", in c->memory. */
+const char *change_unconfirmed_ports(struct change *c, json_t *emptied, const struct strs *may_empty);
 void change_warn(struct change *c, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
 /* ---- for change_effect.c ---- */

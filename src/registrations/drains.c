@@ -145,7 +145,7 @@ static int drains_resolve(struct change *c)
 {
     struct drain_run *d = drain_run_of(c);
     struct host_set *hosts = &c->rule.hosts;
-    int64_t lookup_ms = MIN(MAX(c->waits.wait_ms, (int64_t)LOOKUP_MIN_MS), (int64_t)LOOKUP_MAX_MS);
+    int64_t lookup_ms = MIN(MAX(change_end_ms(c) - clock_mono_ms(), (int64_t)LOOKUP_MIN_MS), (int64_t)LOOKUP_MAX_MS);
 
     host_set_done(hosts);
     bool is_resolved = !host_set_parse(c->rule.target, hosts) || host_set_look_up(hosts, c->ch, lookup_ms);
@@ -251,22 +251,6 @@ static int drains_edit_record(struct drain_run *d, struct stored_cluster *k, str
     return 0;
 }
 
-static void drains_note_emptied(const struct stored_name *n, json_t *served_before, json_t *emptied)
-{
-    json_t *served = stored_name_served_ports(n), *unused;
-    const char *port;
-
-    json_object_foreach(served_before, port, unused)
-    {
-        char *full = x_asprintf("%s:%s", n->full, port);
-
-        if (!json_object_get(served, port))
-            json_object_set_new(emptied, full, json_true());
-        free(full);
-    }
-    json_decref(served);
-}
-
 static int drains_edit_cluster(struct drain_run *d, struct stored_cluster *k, struct change_multi *multi,
                                json_t *emptied)
 {
@@ -281,7 +265,7 @@ static int drains_edit_cluster(struct drain_run *d, struct stored_cluster *k, st
     for (size_t i = 0; i < hosts->hosts.len && err == 0; i++)
         err = drains_edit_record(d, k, &hosts->hosts.items[i], json_object_size(expected) ? expected : NULL, multi);
     for (size_t i = 0; i < k->names.len && !d->change.force; i++)
-        drains_note_emptied(k->names.items[i], json_array_get(served, i), emptied);
+        stored_name_note_emptied(k->names.items[i], json_array_get(served, i), emptied);
     json_decref(expected);
     json_decref(served);
     return err;

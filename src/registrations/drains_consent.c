@@ -2,30 +2,12 @@
 #include "drains_internal.h"
 
 #include "base/str.h"
-#include "base/strs.h"
-
-static bool consent_covers_port(const struct drains_request *q, const char *port)
-{
-    return q->may_empty && strs_has(q->may_empty, port);
-}
 
 int drains_check_emptied(struct drain_run *d, json_t *emptied)
 {
-    const char *port, *ports = "";
-    bool is_covered = true;
-    struct strs sorted = { 0 };
-    json_t *unused;
+    const char *ports = change_unconfirmed_ports(&d->change, emptied, d->q->may_empty);
 
-    json_object_foreach(emptied, port, unused)
-    {
-        is_covered &= consent_covers_port(d->q, port);
-        strs_add(&sorted, port);
-    }
-    strs_sort(&sorted);
-    for (size_t i = 0; i < sorted.len; i++)
-        ports = arena_printf(&d->change.memory, "%s%s%s", ports, i > 0 ? ", " : "", sorted.items[i]);
-    strs_done(&sorted);
-    if (is_covered)
+    if (!ports)
         return 0;
     d->change.refusal =
         json_pack("{s:s,s:s,s:s}", "cause", "drain_empties", "target", d->change.rule.target, "ports", ports);

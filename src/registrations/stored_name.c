@@ -301,3 +301,19 @@ json_t *stored_name_served_ports(const struct stored_name *n)
     strmap_done(&with_pods, NULL);
     return ports;
 }
+
+void stored_name_note_emptied(const struct stored_name *n, json_t *served_before, json_t *emptied)
+{
+    json_t *served = stored_name_served_ports(n), *unused;
+    const char *port;
+
+    json_object_foreach(served_before, port, unused)
+    {
+        char *full = x_asprintf("%s:%s", n->full, port);
+
+        if (!json_object_get(served, port))
+            json_object_set_new(emptied, full, json_true());
+        free(full);
+    }
+    json_decref(served);
+}

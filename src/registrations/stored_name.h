@@ -43,5 +43,7 @@ bool stored_name_has_match(const struct stored_name *n, const struct rule *rule)
 size_t stored_name_count_programs(const struct stored_name *n, const struct rule *drain, bool or_drained);
 /* The set of ports with an instance that is ready now, and to which n->rules leave a weight. A new object. */
 json_t *stored_name_served_ports(const struct stored_name *n);
+/* Adds NAME:PORT as a key for each port of an earlier stored_name_served_ports that is not served now. */
+void stored_name_note_emptied(const struct stored_name *n, json_t *served_before, json_t *emptied);
 
 #endif

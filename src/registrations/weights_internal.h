@@ -10,6 +10,7 @@ struct weight_run {
     const char *full;       /* the name in the registry, which may be an alias */
     const char *registered; /* with ports: the name as its programs spell it, without the namespace */
     bool creates;           /* the name has neither an instance nor a record */
+    json_t *emptied;        /* during an edit: see change_unconfirmed_ports */
 };
 
 static inline bool weights_have_ports(const struct weights_request *q)

@@ -144,7 +144,7 @@ static int target_check_match(struct weight_run *w, const struct listed_endpoint
         return failure_set(c->err, WEIGHTS_NOT_FOUND,
                            "cannot join %s: --port needs a Kubernetes Service that 'quoll services' lists",
                            c->rule.target);
-    if (target_is_known(c, all) || (c->force && !c->removes)) {
+    if (target_is_known(c, all) || ((c->force || w->q->may_match_nothing) && !c->removes)) {
         if (c->removes && !target_find_stored(c, c->rule.target))
             change_warn(c, "nothing to reset: no rule has the target %s", c->rule.target);
         return 0;

@@ -15,8 +15,9 @@ struct weights_job {
     int64_t arrival_ms;
 };
 
-/* A sync that does not answer adds a few seconds to each. Many load balancers give up after 30 s. */
-enum { CHANGE_QUEUE_MS = 8 * 1000, CHANGE_WAIT_MS = 8 * 1000 };
+/* Many load balancers give up after 30 s. While ZooKeeper responds, a request takes less than 29 s: the queue, the wait,
+ * 3 s for a last poll and lookup, CHANGE_ANSWER_MS each for conflicts and for two verdicts, and the caches. */
+enum { CHANGE_QUEUE_MS = 7 * 1000, CHANGE_WAIT_MS = 8 * 1000 };
 static const struct change_waits console_waits = { .wait_ms = CHANGE_WAIT_MS, .cache_ms = READERS_SETTLED_MS };
 
 static bool change_has_queued_too_long(const struct view_job *job, int64_t arrival_ms)
@@ -108,20 +109,45 @@ static int32_t weights_value(const json_t *value)
     return json_is_null(value) ? -1 : (int32_t)json_integer_value(value);
 }
 
+/* The list is in the request's arena. NULL: it is not an array of strings. */
+static const struct strs *change_read_ports(struct api_request *r, const json_t *array)
+{
+    struct strs *ports = arena_calloc(api_arena(r), 1, sizeof(*ports));
+
+    if (!json_is_array(array))
+        return NULL;
+    ports->items = arena_calloc(api_arena(r), json_array_size(array) + 1, sizeof(*ports->items));
+    for (; ports->len < json_array_size(array); ports->len++) {
+        const char *port = json_string_value(json_array_get(array, ports->len));
+
+        if (!port)
+            return NULL;
+        ports->items[ports->len] = arena_strdup(api_arena(r), buf_str(port));
+    }
+    return ports;
+}
+
 void route_set_weight(struct api_request *r)
 {
-    json_t *body = api_body_object(r), *weight, *shown = NULL;
+    json_t *body = api_body_object(r), *weight = NULL, *shown = NULL, *may_empty = NULL;
     struct weights_request q = { 0 };
-    int force = 0;
+    int force = 0, may_match_nothing = 0;
 
     if (!body)
         return;
-    if (json_unpack(body, "{s:s, s:o, s?b, s?o !}", "target", &q.target, "weight", &weight, "force", &force, "shown",
-                    &shown) < 0 ||
-        !weights_is_weight_or_null(weight) || (shown && !weights_is_weight_or_null(shown))) {
+    int rc = json_unpack(body, "{s:s, s:o, s?b, s?o, s?b, s?o !}", "target", &q.target, "weight", &weight, "force",
+                         &force, "mayEmpty", &may_empty, "mayMatchNothing", &may_match_nothing, "shown", &shown);
+    q.may_empty = change_read_ports(r, may_empty);
+    if (rc < 0 || (may_empty && !q.may_empty) || (shown && !weights_is_weight_or_null(shown))) {
         api_fail(r, 400, "bad_request",
-                 "invalid rule: expected a target, a weight from 0 to %d or null, and optionally force and shown",
-                 WEIGHT_MAX);
+                 "invalid rule: expected a target and a weight, and optionally force, mayEmpty, mayMatchNothing and "
+                 "shown");
+        return;
+    }
+    if (!weights_is_weight_or_null(weight)) {
+        api_fail(r, 400, "bad_request",
+                 "invalid weight: expected an integer from 0 to %d, a multiple of 100 up to %d, or null", WEIGHT_MAX,
+                 RULE_WEIGHT_MAX);
         return;
     }
     if (shown) {
@@ -132,6 +158,7 @@ void route_set_weight(struct api_request *r)
     }
     q.weight = weights_value(weight);
     q.force = force;
+    q.may_match_nothing = may_match_nothing;
     q.by = weights_author(r);
     (void)api_note_write(r, "weight", api_rest(r) + 1);
     weights_start(r, q);
@@ -172,24 +199,6 @@ void route_drains(struct api_request *r)
     drains_start(r, (struct drains_request){ .name = api_query(r, "name") });
 }
 
-/* The list is in the request's arena. NULL: it is not an array of strings. */
-static const struct strs *drains_read_ports(struct api_request *r, const json_t *array)
-{
-    struct strs *ports = arena_calloc(api_arena(r), 1, sizeof(*ports));
-
-    if (!json_is_array(array))
-        return NULL;
-    ports->items = arena_calloc(api_arena(r), json_array_size(array) + 1, sizeof(*ports->items));
-    for (; ports->len < json_array_size(array); ports->len++) {
-        const char *port = json_string_value(json_array_get(array, ports->len));
-
-        if (!port)
-            return NULL;
-        ports->items[ports->len] = arena_strdup(api_arena(r), buf_str(port));
-    }
-    return ports;
-}
-
 void route_drain(struct api_request *r)
 {
     json_t *body = api_body_object(r), *may_empty = NULL;
@@ -201,7 +210,7 @@ void route_drain(struct api_request *r)
         return;
     int rc = json_unpack(body, "{s:s, s?s, s?b, s?b, s?o, s?I !}", "target", &q.target, "reason", &q.reason, "undo",
                          &undo, "force", &force, "mayEmpty", &may_empty, "shown", &shown_ms);
-    q.may_empty = drains_read_ports(r, may_empty);
+    q.may_empty = change_read_ports(r, may_empty);
     if (rc < 0 || (may_empty && !q.may_empty)) {
         api_fail(r, 400, "bad_request",
                  "invalid drain: expected a target, and optionally reason, undo, force, mayEmpty and shown");

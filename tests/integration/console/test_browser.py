@@ -202,6 +202,7 @@ def test_an_instance_is_found_by_its_label_drained_and_reset(browser, other_cons
         browser.control("a")
         browser.press("0")
         browser.click("dialog button[type=submit]")
+        browser.find(".toast", "Weights changed")
         browser.find("td", "No new traffic")
         browser.find("td", "console@")
         browser.click("td button", "Reset")

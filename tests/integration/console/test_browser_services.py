@@ -226,7 +226,7 @@ def test_every_screen_works_with_an_apache_member(stack, show, browser, build_di
     browser.visit(PAGE)
     click_in_row(browser, "10.1.0.1", "Drain")
     submit(browser)
-    browser.click("dialog button", "Close")
+    browser.find(".toast", "Drained")
     browser.find("td", "console@")
     click_in_row(browser, "10.1.0.1", "Undrain")
     submit(browser)

@@ -15,7 +15,7 @@ from harness.zkserver import eventually, free_port
 from test_drain import OPS, SPRING, SYNC, A, B, C, Site
 
 TARGET, REASON, WEIGHT = "dialog input:not([name], [type])", "dialog [name=reason]", "dialog [type=number]"
-FORCE = "Leave no ready instance"
+FORCE, UNMATCHED = "Leave no ready instance", "instances that register later"
 
 
 @pytest.fixture(name="site")
@@ -77,7 +77,7 @@ def test_a_forced_drain_takes_down_only_the_names_that_the_dialog_showed(site, b
     assert site.listed() == [] and not browser.all("dialog :checked")
     browser.click("dialog label", FORCE)
     submit(browser)
-    browser.find("dialog button", "Close")
+    browser.find(".toast", "Drained")
     assert site.ready() == site.ready("api") == site.ready("db") == set()
 
 
@@ -102,6 +102,55 @@ def test_a_weight_asks_again_for_another_target_and_for_a_rule_that_has_changed(
     browser.click(TARGET)
     submit(browser)
     browser.find(".toast", "Rule removed")
+
+
+def test_a_rule_that_was_confirmed_as_unmatched_does_not_take_the_last_instance(site, browser, show):
+    site.zk.delete(f"/services/web/{B}-80")
+    site.sync()
+    show(PAGE)
+    browser.click("button[aria-label='Set weight']")
+    type_into(browser, TARGET, C)
+    type_into(browser, WEIGHT, "0")
+    submit(browser)
+    browser.find("dialog [role=alert]", "No instance matches")
+    browser.click("dialog label", UNMATCHED)
+    site.register(C)
+    site.zk.delete(f"/services/web/{A}-80")
+    site.expect({C})
+    submit(browser)
+    browser.click("dialog label", FORCE)
+    assert browser.texts("dialog .chip") == ["web.zookeeper:main"] and site.ready() == {C}
+    submit(browser)
+    browser.find("dialog [role=status]", "about 6 s for callers' caches")
+    site.expect(set())
+
+
+def test_without_sync_weight_0_is_refused_and_another_weight_is_stored_but_not_announced(site, browser, show):
+    site.sync().end()
+    show(PAGE)
+    browser.click("button[aria-label='Set weight']")
+    type_into(browser, WEIGHT, "0")
+    submit(browser)
+    browser.find("dialog [role=alert]", "No quoll sync responds")
+    assert not browser.all("dialog [type=checkbox]")
+
+    type_into(browser, TARGET, "version=9")
+    type_into(browser, WEIGHT, "10001")
+    browser.find(f"{WEIGHT}:invalid")
+    type_into(browser, WEIGHT, "1000000")
+    submit(browser)
+    browser.click("dialog label", UNMATCHED)
+    submit(browser)
+    browser.find("dialog [role=alert]", "stored, but not in effect")
+    browser.find("dialog .remaining", "no sync runs")
+    browser.find("dialog button", "Check again")
+    assert not browser.all(".toast")
+
+    site.sync()
+    assert site.run("weight", "web.zookeeper", "version=9", "--reset").returncode == 0
+    submit(browser)
+    browser.find("dialog [role=alert]", "rule removed")
+    assert json.loads(site.run("weight", "web.zookeeper", "-o", "json").stdout)["rules"] == []
 
 
 @pytest.mark.parametrize("path", [PAGE, "/ui/services"])
@@ -139,7 +188,7 @@ def test_a_second_drain_asks_before_it_replaces_the_reason_as_the_command_does(s
     assert site.listed()[0]["reason"] == "fire"
     browser.click("dialog label", "Replace")
     submit(browser)
-    browser.find("dialog button", "Close")
+    browser.find(".toast", "Drained")
     assert site.listed()[0]["reason"] == "mine"
 
 
@@ -259,7 +308,7 @@ def test_in_a_protected_registry_a_drain_writer_drains_and_others_are_told_what_
     log_in(browser)
     click_in_row(browser, A, "Drain")
     submit(browser)
-    browser.click("dialog button", "Close")
+    browser.find(".toast", "Drained")
     browser.find("td", "console@")
     assert site.ready() == {B}
     browser.click("button[aria-label='Set weight']")

@@ -15,7 +15,8 @@ from harness.zkserver import eventually
 from test_drain import DRAINS, ROOT, SPRING, A, B, C, Site
 
 server = server_of_each_kind()
-URL = "/v1/drains"
+URL, WEIGHTS = "/v1/drains", "/v1/weights/web.zookeeper"
+AT_ONCE = 20  # changes that the console runs
 HTML = "<img src=x onerror=alert(1)><b>kernel</b>"
 BUTTONS_ARE_VISIBLE = """
 const buttons = [...document.querySelectorAll('td.pinned button')];
@@ -88,8 +89,32 @@ def test_a_drain_that_is_not_in_effect_has_an_error_status_and_is_audited_as_sto
     assert f"znode={A}\tresult=success\terror=drain_incomplete" in console.log_tail()
 
 
+def test_each_confirmation_of_a_weight_allows_one_thing(site):
+    site.zk.delete(f"/services/web/{B}-80")
+    sync = site.sync()
+    console = writable(site)
+
+    def refusal(status, target, weight=0, **confirmed):
+        return ask(console, WEIGHTS, status, "POST", {"target": target, "weight": weight, **confirmed})
+
+    ports = ["web.zookeeper:main"]
+    assert refusal(404, C, mayEmpty=ports)["params"]["cause"] == "rule_unmatched"
+    for near_miss in [], ["web.zookeeper:admin"], ["api.zookeeper:main"]:
+        assert refusal(409, A, mayMatchNothing=True, mayEmpty=near_miss)["params"]["ports"] == ports[0]
+    assert refusal(409, A, 5, shown=5)["params"]["cause"] == "rule_removed"
+    for weight in 10001, 1000100:
+        assert "multiple of 100 up to 1000000" in refusal(400, A, weight)["error"]
+    refusal(400, A, mayEmpty=[1])
+    sync.end()
+    assert refusal(503, A, mayMatchNothing=True, mayEmpty=ports)["code"] == "no_sync"
+    assert ask(console, WEIGHTS)["rules"] == []
+    error = refusal(424, A, 1000000)
+    assert error["code"] == "weight_incomplete" and error["weight"]["remaining"] == [error["error"]]
+    assert error["weight"]["rules"][0]["weight"] == 1000000
+
+
 def test_many_drains_succeed_and_those_that_wait_for_a_stalled_sync_leave_workers_free(site):
-    hosts = [f"10.2.0.{n}" for n in range(1, 21)]
+    hosts = [f"10.2.0.{n}" for n in range(1, 25)]
     for host in hosts:
         site.register(host)
     sync = site.sync()
@@ -99,7 +124,7 @@ def test_many_drains_succeed_and_those_that_wait_for_a_stalled_sync_leave_worker
         return console.api.request("POST", URL, {"target": host, "undo": undo}).status
 
     with ThreadPoolExecutor(len(hosts)) as pool:
-        assert set(pool.map(change, hosts)) == {200}
+        assert set(pool.map(change, hosts[:AT_ONCE])) == set(pool.map(change, hosts[AT_ONCE:])) == {200}
         sync.process.send_signal(signal.SIGSTOP)
         site.callback(sync.process.send_signal, signal.SIGCONT)
         began = time.monotonic()
@@ -115,7 +140,7 @@ def test_many_drains_succeed_and_those_that_wait_for_a_stalled_sync_leave_worker
 def test_the_console_stops_while_drains_are_queued(site):
     site.sync().end()
     console = writable(site)
-    for _ in range(12):
+    for _ in range(AT_ONCE + 4):
         site.callback(console.api.send("POST", URL, {"target": A, "force": True}).close)
     eventually(site.listed)
     assert console.end() == 0
@@ -140,7 +165,7 @@ def test_one_button_drains_and_undrains_and_the_last_instance_needs_force(site, 
     browser.click("dialog label", "Leave no ready instance")
     assert site.ready() == {B}
     submit(browser)
-    browser.click("dialog button", "Close")
+    browser.find(".toast", f"Drained {B}:80")
     site.expect(set())
 
     click_in_row(browser, A, "Undrain")
@@ -162,7 +187,8 @@ def test_undrain_names_the_hosts_drain_and_a_rule_below_it_is_not_announced(site
     browser.click("button[aria-label='Set weight']")
     browser.find("dialog input[type=number]").send_keys("5")
     submit(browser)
-    browser.find("dialog .notice", "rule overruled")
+    browser.find("dialog [role=alert]", "stored, but not in effect")
+    browser.find("dialog .remaining", "rule overruled")
     browser.click("dialog button", "Close")
 
     click_in_row(browser, "127.0.0.1", "Undrain")
@@ -197,7 +223,7 @@ def test_services_list_drains_and_rules_of_0_and_only_a_writable_console_ends_th
     site.drain(A, "--reason", HTML)
     site.drain(C)
     site.zk.delete(f"/services/web/{C}-80")
-    site.run("weight", "web.zookeeper", "version=9", 0)
+    site.run("weight", "web.zookeeper", "version=9", 0, "--force")
     eventually(lambda: f"{C}:80" not in site.states())
     show("/ui/services", ())
     browser.find(".drains td", HTML)
@@ -213,7 +239,10 @@ def test_services_list_drains_and_rules_of_0_and_only_a_writable_console_ends_th
         click_in_row(browser, target, label)
         submit(browser)
         if target == C:
-            browser.find("dialog", "no instance is registered")
+            browser.find("dialog [role=status]", "Waiting for the instances")
+            browser.find("dialog [role=alert]", "The drain has ended, but")
+            browser.find("dialog .remaining", "not back yet")
+            assert not browser.all(SUBMIT)
             browser.click("dialog button", "Close")
         browser.gone(".drains td", target)
     assert site.listed() == []

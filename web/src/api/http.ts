@@ -1,5 +1,5 @@
 import { encodePath, encodeQuery, PREFIX, Query } from "../lib/url";
-import { DrainChange } from "./types";
+import { Change } from "./types";
 
 /** The values in an error's message, from which another language makes its own sentence. */
 export interface ErrorParams {
@@ -15,7 +15,8 @@ interface ErrorBody {
   path?: string;
   params?: ErrorParams;
   unknown?: boolean;
-  drain?: DrainChange;
+  drain?: Change;
+  weight?: Change;
 }
 
 export class ApiError extends Error {
@@ -26,8 +27,8 @@ export class ApiError extends Error {
     message: string,
     /** The write may or may not have been applied. */
     readonly unknown = false,
-    /** A drain that is stored but not in effect. */
-    readonly drain?: DrainChange,
+    /** A drain or a weight rule that is stored but not in effect. */
+    readonly change?: Change,
     readonly params: ErrorParams = {},
   ) {
     super(message);
@@ -69,7 +70,8 @@ export async function request(url: string, init: RequestInit = {}): Promise<Resp
   if (isLoginPage || response.status === 401) throw new ApiError(401, "proxy_login", "");
   if (status < 400) return response;
   const body = (await response.json().catch(() => ({}))) as ErrorBody;
-  throw new ApiError(status, body.code ?? "proxy", body.error ?? `HTTP ${status}`, body.unknown, body.drain, { path: body.path, ...body.params });
+  const change = body.drain ?? body.weight;
+  throw new ApiError(status, body.code ?? "proxy", body.error ?? `HTTP ${status}`, body.unknown, change, { path: body.path, ...body.params });
 }
 
 export async function get<T>(url: string, signal?: AbortSignal): Promise<T> {
@@ -104,8 +106,8 @@ export async function write<T>(method: Method, url: string, body?: Body, headers
   // A browser resends a request when a reused connection breaks. The API refuses an ID that it has seen.
   const id = crypto.getRandomValues(new Uint32Array(4)).join("-");
   return send<T>(method, url, body, { "X-Quoll-Write-Id": id, ...headers }).catch((caught) => {
-    const { status, code, message, unknown, drain, params } = asApiError(caught);
-    throw new ApiError(status, code, message, unknown || status === 0 || (status >= 500 && code === "proxy"), drain, params);
+    const { status, code, message, unknown, change, params } = asApiError(caught);
+    throw new ApiError(status, code, message, unknown || status === 0 || (status >= 500 && code === "proxy"), change, params);
   });
 }
 

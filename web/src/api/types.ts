@@ -247,6 +247,8 @@ export interface Endpoint {
   ports: Port[];
   registration?: {
     weight: number;
+    /** Before the weights of the Service were scaled down. A rule has this scale. */
+    fullWeight?: number;
     host: string;
     version: string;
     znode: string;
@@ -289,13 +291,17 @@ export interface DrainListing {
   warnings: string[];
 }
 
-export interface DrainChange {
-  target: string;
-  time?: number;
+/** A stored change of a drain or a weight rule. */
+export interface Change {
   effect: "complete" | "ignored" | "incomplete";
-  instances: DrainedInstance[];
   remaining: string[];
   warnings: string[];
+}
+
+export interface DrainChange extends Change {
+  target: string;
+  time?: number;
+  instances: DrainedInstance[];
 }
 
 export interface Weights {

@@ -30,8 +30,10 @@ const COMPLETE: Sentences = {
   drain_replaced: ({ target = "", by = "" }) => `${by} 在此期间重新摘流了 ${target}，因此未作任何修改。请先查看该摘流。`,
   drain_ended: ({ target = "" }) => `${target} 的摘流在此期间已被结束，因此未作任何修改。如仍有需要，请再次摘流。`,
   drain_needs_sync: ({ target = "" }) => `无法确定 ${target} 是否是某个名称最后的就绪实例，因此未作任何修改。请启动 quoll sync，或查看其日志。`,
-  rule_empties: ({ name = "", port = "" }) => `${name} 的端口 ${port} 将没有就绪实例。请先调高其他实例的权重。`,
+  rule_empties: ({ ports = "" }) => `${ports} 将没有就绪实例。请先调高其他实例的权重。`,
   rule_changed: ({ target = "", by = "", weight = "" }) => `${by} 在此期间已把 ${target} 的权重设为 ${weight}，因此未作任何修改。再次提交即可覆盖。`,
+  rule_removed: ({ target = "" }) => `${target} 的规则在此期间已被重置，因此未作任何修改。再次提交即可重新设置。`,
+  rule_unmatched: ({ target = "", name = "" }) => `${name} 没有主机、ID 或标签为 ${target} 的实例，它也不是一个服务，因此未作任何修改。请更正目标。`,
   acl_required: () => "导出文件不含 ACL。请填写一个，例如 world:anyone:cdrwa。",
 };
 

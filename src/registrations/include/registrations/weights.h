@@ -28,8 +28,12 @@ struct weights_request {
     bool force;
     const char *by;
     const struct strs *ports; /* [NAME=]NUMBER: with any, a join also creates the name. May be NULL */
-    const int32_t *shown;     /* the weight of the target's rule as the operator saw it, or -1 for none. May be NULL */
     struct change_waits waits;
+
+    /* What the operator has confirmed. Unlike `force`, each allows one thing: */
+    const int32_t *shown;         /* the weight of the target's rule, or -1 for none. May be NULL */
+    const struct strs *may_empty; /* the ports that may lose their last ready instance, as NAME:PORT; may be NULL */
+    bool may_match_nothing;
 };
 
 enum weights_refusal {

@@ -1,6 +1,6 @@
 // Starts and ends the drains of `quoll drain`. Each request says what the visitor has seen, and the API refuses to do more.
 import { useState } from "react";
-import { ApiError, apiUrl, asApiError, write } from "../../api/http";
+import { ApiError, apiUrl } from "../../api/http";
 import { useAction, useGet } from "../../api/remote";
 import { DrainChange, DrainListing } from "../../api/types";
 import { t } from "../../lib/preferences";
@@ -9,44 +9,20 @@ import { announce, Dialog } from "../../ui/Dialog";
 import { Facts } from "../../ui/layout";
 import { ErrorNotice, Loading, Notice } from "../../ui/states";
 import { Plain } from "../../ui/text";
+import { againLabel, Emptied, emptiedOf, EmptiedQuestion, isPlainSuccess, Outcome, sendChange, Waiting } from "./change";
 import { drainsOf } from "./model";
 import { Author, Matches, Warnings } from "./parts";
 
-function Outcome({ change: { effect, remaining, warnings }, undo }: { change: DrainChange; undo: boolean }): JSX.Element {
-  return (
-    <>
-      {effect === "complete"
-        ? <Notice tone="info" title={undo ? t.drains.ended : t.drains.inEffect} text={undo ? undefined : t.drains.caches} />
-        : <Notice tone="bad" title={t.drains.effects[effect]} text={undo ? undefined : t.drains.staysStored} />}
-      {remaining.map((text) => <p key={text} className="remaining"><Plain text={text} /></p>)}
-      <Warnings lines={warnings} />
-    </>
-  );
-}
-
-/** Resolves with every change that is stored, whatever its effect. */
-async function send(body: Record<string, unknown>, onRefusal: (error: ApiError) => void): Promise<DrainChange> {
-  return write<DrainChange>("POST", apiUrl("drains"), body).catch((caught) => {
-    const error = asApiError(caught);
-    if (error.drain) return error.drain;
-    onRefusal(error);
-    throw error;
-  });
-}
-
-function isPlainSuccess({ effect, warnings }: DrainChange): boolean {
-  return effect === "complete" && warnings.length === 0;
-}
-
 /** What the API has refused for the present target, and whether the visitor allows it. */
 interface Questions {
-  emptied?: { ports: string[]; allowed: boolean };
+  emptied?: Emptied;
   /** The drain that has another reason. */
   existing?: { time: number; allowed: boolean };
 }
 
-function withRefusal(questions: Questions, { code, params }: ApiError): Questions {
-  if (code === "last_instance") return { ...questions, emptied: { ports: String(params.ports).split(", "), allowed: false } };
+function withRefusal(questions: Questions, error: ApiError): Questions {
+  const { code, params } = error;
+  if (code === "last_instance") return { ...questions, emptied: emptiedOf(error) };
   if (code === "drain_exists") return { ...questions, existing: { time: Number(params.time), allowed: false } };
   return code === "outdated" ? {} : questions;
 }
@@ -70,7 +46,7 @@ export function DrainDialog({ address, onClose }: { address: string; onClose: ()
   }
   async function submit(): Promise<void> {
     setSentTarget(target);
-    const result = await send({
+    const result = await sendChange<DrainChange>(apiUrl("drains"), {
       target: target.trim(),
       reason: reason.trim() || undefined,
       mayEmpty: emptied?.allowed ? emptied.ports : undefined,
@@ -80,12 +56,11 @@ export function DrainDialog({ address, onClose }: { address: string; onClose: ()
     announce(t.drains.drained(result.target, result.instances.length));
     return onClose();
   }
-  const again = change?.effect === "complete" ? undefined : t.drains.checkAgain;
   return (
     <Dialog title={`${t.drains.drain}: ${change?.target ?? target}`} action={sentTarget === target ? action : { ...action, error: undefined }}
-      submitLabel={change ? again : t.drains.drain} stored={Boolean(change)} danger={emptied?.allowed && !change}
+      submitLabel={change ? againLabel(change, "drain") : t.drains.drain} stored={Boolean(change)} danger={emptied?.allowed && !change}
       onSubmit={submit} onClose={onClose}>
-      {change ? <Outcome change={change} undo={false} /> : (
+      {change ? <Outcome change={change} kind="drain" /> : (
         <>
           <Field label={t.services.target} hint={t.drains.targetHint}>
             <input required readOnly={action.busy} value={target} onChange={(event) => retarget(event.target.value)} />
@@ -93,20 +68,15 @@ export function DrainDialog({ address, onClose }: { address: string; onClose: ()
           <Field label={t.drains.reason}>
             <input name="reason" value={reason} onChange={(event) => setReason(event.target.value)} />
           </Field>
-          <p className="muted">{t.drains.caches}</p>
+          <p className="muted">{t.changes.caches}</p>
           {existing && (
             <Checkbox label={t.drains.replaceReason} checked={existing.allowed}
               onChange={(allowed) => setQuestions({ ...questions, existing: { ...existing, allowed } })} />
           )}
-          {emptied && (
-            <>
-              <Checkbox label={t.services.forceDrain} checked={emptied.allowed}
-                onChange={(allowed) => setQuestions({ ...questions, emptied: { ...emptied, allowed } })} />
-              <span className="chips">{emptied.ports.map((port) => <span key={port} className="chip"><Plain text={port} /></span>)}</span>
-            </>
-          )}
+          {emptied && <EmptiedQuestion emptied={emptied} onChange={(answer) => setQuestions({ ...questions, emptied: answer })} />}
         </>
       )}
+      {action.busy && <Waiting kind="drain" />}
     </Dialog>
   );
 }
@@ -124,16 +94,16 @@ export function UndrainDialog({ target, addresses = [], onClose }: { target?: st
     reload();
   }
   async function submit(): Promise<void> {
-    const result = await send({ target: drain?.target, undo: true, shown: drain?.time }, showNewer);
+    const result = await sendChange<DrainChange>(apiUrl("drains"), { target: drain?.target, undo: true, shown: drain?.time }, showNewer);
     if (!isPlainSuccess(result)) return setChange(result);
-    announce(`${t.drains.ended}: ${result.target}`);
+    announce(`${t.changes.undrain.complete}: ${result.target}`);
     return onClose();
   }
-  const again = change?.effect === "complete" ? undefined : t.drains.checkAgain;
   return (
-    <Dialog title={`${t.drains.undrain}: ${drain?.target ?? target ?? addresses[0]}`} action={action} submitLabel={change ? again : t.drains.undrain}
+    <Dialog title={`${t.drains.undrain}: ${drain?.target ?? target ?? addresses[0]}`} action={action}
+      submitLabel={change ? againLabel(change, "undrain") : t.drains.undrain}
       stored={Boolean(change)} disabled={!drain} question={drain} onSubmit={submit} onClose={onClose}>
-      {change && <Outcome change={change} undo />}
+      {change && <Outcome change={change} kind="undrain" />}
       {!change && drain && (
         <>
           {target === undefined && (!addresses.includes(drain.target) || drain.instances.length > 1) &&
@@ -153,6 +123,7 @@ export function UndrainDialog({ target, addresses = [], onClose }: { target?: st
         </>
       )}
       {!drain && !data && (error ? <ErrorNotice error={error} /> : <Loading />)}
+      {action.busy && <Waiting kind="undrain" />}
     </Dialog>
   );
 }

@@ -78,7 +78,7 @@ function Instances({ service }: { service: ServiceDetail }): JSX.Element {
     addressesOf(endpoint).find((address) => shares.has(address)) ?? addressesOf(endpoint)[0] ?? endpoint.ip;
   const columns = instanceColumns(listing.data?.drains ?? [], (endpoint) => writable && (
     <Button icon="edit" kind="ghost" label={t.services.setWeight}
-      onClick={() => setEdit({ target: usualAddress(endpoint), weight: endpoint.registration?.weight ?? 0 })} />
+      onClick={() => setEdit({ target: usualAddress(endpoint), weight: endpoint.registration?.fullWeight ?? endpoint.registration?.weight ?? 0 })} />
   ), (endpoint) => shares.get(usualAddress(endpoint)) ?? UNKNOWN);
   if (writable) {
     columns.push({ title: t.services.change, className: "pinned", cell: (endpoint) => (

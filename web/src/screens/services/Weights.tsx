@@ -1,15 +1,20 @@
 // The rules of `quoll weight`.
 import { useState } from "react";
-import { apiUrl, asApiError, write } from "../../api/http";
+import { ApiError, apiUrl } from "../../api/http";
 import { useAction } from "../../api/remote";
 import { useSession } from "../../api/session";
-import { WeightRule, Weights } from "../../api/types";
+import { Change, WeightRule } from "../../api/types";
 import { t } from "../../lib/preferences";
 import { Button, Checkbox, Field } from "../../ui/controls";
 import { announce, Dialog } from "../../ui/Dialog";
 import { Card, Column, Table } from "../../ui/layout";
 import { Plain } from "../../ui/text";
-import { Author, MatchesNothing, Warnings } from "./parts";
+import { againLabel, Emptied, emptiedOf, EmptiedQuestion, isPlainSuccess, Outcome, sendChange, Waiting } from "./change";
+import { Author, MatchesNothing } from "./parts";
+
+/** Above the first, a weight must be a multiple of 100. */
+const ANY_WEIGHT_MAX = 10000;
+const WEIGHT_MAX = 1000000;
 
 export interface WeightEdit {
   target: string;
@@ -39,52 +44,79 @@ interface DialogProps {
   name: string;
   edit: WeightEdit;
   /** Those that the page showed. The API refuses to replace a rule that has had another weight since. */
-  rules: { target: string; weight: number }[];
+  rules: WeightEdit[];
   onClose: () => void;
+}
+
+/** What the API has refused for the present target and weight, and whether the visitor allows it. */
+interface Questions {
+  emptied?: Emptied;
+  unmatched?: { allowed: boolean };
 }
 
 export function WeightDialog({ name, edit, rules, onClose }: DialogProps): JSX.Element {
   const action = useAction();
-  const [target, setTarget] = useState(edit.target);
-  const [weight, setWeight] = useState(String(edit.weight));
+  const [input, setInput] = useState({ target: edit.target, weight: String(edit.weight) });
+  const [sent, setSent] = useState<typeof input>();
   const [shown, setShown] = useState(rules);
-  // It is undefined until the API has refused to take the last instance for the present target.
-  const [force, setForce] = useState<boolean>();
-  const [warnings, setWarnings] = useState<string[]>();
+  const [questions, setQuestions] = useState<Questions>({});
+  const [change, setChange] = useState<Change>();
+  const { emptied, unmatched } = questions;
   const resets = edit.weight === null;
+  const kind = resets ? "reset" : "weight";
   const label = resets ? t.services.resetRule : t.services.setWeight;
-  function retarget(text: string): void {
-    setTarget(text);
-    setForce(undefined);
+  const target = input.target.trim();
+  const weight = resets ? null : Number(input.weight);
+  function retype(fields: Partial<typeof input>): void {
+    setInput({ ...input, ...fields });
+    setQuestions({});
+  }
+  function ask(error: ApiError): void {
+    const { code, params, status } = error;
+    if (code === "last_instance") setQuestions({ ...questions, emptied: emptiedOf(error) });
+    if (code === "unmatched") setQuestions({ ...questions, unmatched: { allowed: false } });
+    if (code === "outdated") {
+      setShown([{ target, weight: params.weight === undefined ? null : Number(params.weight) }, ...shown]);
+      setQuestions({});
+    }
+    if (status === 409 || code === "unmatched") setChange(undefined);
   }
   async function submit(): Promise<void> {
-    const typed = target.trim();
-    const before = shown.find((rule) => rule.target === typed)?.weight ?? null;
-    const body = { target: typed, weight: resets ? null : Number(weight), force, shown: before };
-    const result = await write<Weights>("POST", apiUrl("weights", `/${name}`), body).catch((caught) => {
-      const { code, params } = asApiError(caught);
-      if (code === "last_instance") setForce(false);
-      if (code === "outdated") setShown([{ target: typed, weight: Number(params.weight) }, ...shown]);
-      throw caught;
-    });
-    if (result.warnings.length > 0) return setWarnings(result.warnings);
-    announce(resets ? t.services.ruleRemoved : t.services.weightsChanged);
+    setSent(input);
+    const result = await sendChange(apiUrl("weights", `/${name}`), {
+      target,
+      weight,
+      mayEmpty: emptied?.allowed ? emptied.ports : undefined,
+      mayMatchNothing: unmatched?.allowed,
+      shown: change ? weight : shown.find((rule) => rule.target === target)?.weight ?? null,
+    }, ask);
+    if (!isPlainSuccess(result)) return setChange(result);
+    announce(t.changes[kind].complete);
     return onClose();
   }
-  if (warnings) {
-    return <Dialog title={`${label}: ${name}`} action={action} stored onSubmit={submit} onClose={onClose}><Warnings lines={warnings} /></Dialog>;
-  }
   return (
-    <Dialog title={`${label}: ${name}`} action={action} submitLabel={label} danger={force} question={shown} onSubmit={submit} onClose={onClose}>
-      <Field label={t.services.target} hint={resets ? undefined : t.services.targetHint}>
-        <input required readOnly={resets || action.busy} value={target} onChange={(event) => retarget(event.target.value)} />
-      </Field>
-      {!resets && (
-        <Field label={t.columns.weight} hint={t.services.weightHint}>
-          <input required type="number" min={0} max={10000} value={weight} onChange={(event) => setWeight(event.target.value)} />
-        </Field>
+    <Dialog title={`${label}: ${name}`} action={sent === input ? action : { ...action, error: undefined }}
+      submitLabel={change ? againLabel(change, kind) : label} stored={Boolean(change)} danger={emptied?.allowed && !change}
+      question={shown} onSubmit={submit} onClose={onClose}>
+      {change ? <Outcome change={change} kind={kind} /> : (
+        <>
+          <Field label={t.services.target} hint={resets ? undefined : t.services.targetHint}>
+            <input required readOnly={resets || action.busy} value={input.target} onChange={(event) => retype({ target: event.target.value })} />
+          </Field>
+          {weight !== null && (
+            <Field label={t.columns.weight} hint={t.services.weightHint}>
+              <input required type="number" min={0} max={WEIGHT_MAX} step={weight > ANY_WEIGHT_MAX ? 100 : 1} readOnly={action.busy}
+                value={input.weight} onChange={(event) => retype({ weight: event.target.value })} />
+            </Field>
+          )}
+          {unmatched && (
+            <Checkbox label={t.services.allowUnmatched} checked={unmatched.allowed}
+              onChange={(allowed) => setQuestions({ ...questions, unmatched: { allowed } })} />
+          )}
+          {emptied && <EmptiedQuestion emptied={emptied} onChange={(answer) => setQuestions({ ...questions, emptied: answer })} />}
+        </>
       )}
-      {force !== undefined && <Checkbox label={t.services.forceDrain} checked={force} onChange={setForce} />}
+      {action.busy && <Waiting kind={kind} />}
     </Dialog>
   );
 }

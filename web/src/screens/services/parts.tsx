@@ -63,7 +63,7 @@ export function Ignored({ line }: { line?: string }): JSX.Element | null {
   if (line === undefined) return null;
   return (
     <div className="ignored">
-      <Badge tone="bad" icon="error">{t.drains.effects.ignored}</Badge>
+      <Badge tone="bad" icon="error">{t.changes.drain.ignored}</Badge>
       <div className="muted"><Plain text={line} /></div>
     </div>
   );
