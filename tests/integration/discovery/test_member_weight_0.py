@@ -27,7 +27,8 @@ def site_fixture(build_dir, up, tmp_path):
 def store(site, *rules, cluster="default", name="web"):
     """Each rule is a target, a weight and optionally further members. Without any, the record is deleted."""
     path, multi = f"{ROOT}/{cluster}/.weights/{name}", site.zk.transaction()
-    listed = [{"target": target, "weight": weight, "unit": 1, **dict(*more)} for target, weight, *more in rules]
+    listed = [{"target": target, "weight": weight, "unit": 1, "withdraws": weight == 0, **dict(*more)}
+              for target, weight, *more in rules]
     site.zk.ensure_path(f"{ROOT}/{cluster}/.weights")
     if site.zk.exists(path):
         multi.delete(path)
@@ -56,6 +57,12 @@ def test_a_member_withdraws_while_a_rule_gives_it_weight_0(site, rule):
     eventually(lambda: not site.children(MARKERS))
     store(site, rule)
     registered(site, "b")
+
+
+def test_a_rule_for_only_some_clusters_withdraws_no_member(site):
+    store(site, (HOST, 0, {"withdraws": False}))
+    site.member("--id=a")
+    registered(site, "a")
 
 
 def test_a_rule_above_0_brings_back_a_member_that_starts_with_weight_0(site):
@@ -120,6 +127,6 @@ def test_quoll_weight_raises_a_canary_that_has_never_registered(site):
     site.member("--id=new", "--weight=0", "--label=version=2")
     site.expect({HOST: "drained", OTHER: "ready"})
     assert not site.stored()[HOST]["registration"].get("rule")
-    quoll(site.build_dir, "weight", "--zk", site.address, "web.zookeeper", "version=2", "5")
+    quoll(site.build_dir, "weight", "--zk", site.address, "web.zookeeper", "version=2", "5", "--cache-wait=0")
     site.expect({HOST: "ready", OTHER: "ready"})
     registered(site, "new", "old")
