@@ -31,6 +31,7 @@ struct turns {
     bool denied;                /* by the last lookup */
     bool old;                   /* a later lookup has failed, or is in flight */
     int64_t unused_since_ms;    /* when that answer came; 0: an attempt has used it */
+    int64_t unreached_ms;       /* when the last attempt began; 0: it got a TCP connection */
 };
 
 struct deadline {

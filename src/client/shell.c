@@ -332,6 +332,7 @@ static void on_connected(uv_connect_t *req, int status)
     }
     ASSERT(k == (k->probe ? c->probe : c->conn));
     k->give_up_ms = 0;
+    k->turns->unreached_ms = 0;
     (void)uv_tcp_nodelay(&k->tcp, 1); /* slower without, not wrong */
     status = uv_read_start((uv_stream_t *)&k->tcp, shell_on_alloc, shell_on_read);
     if (status < 0) {
@@ -407,11 +408,12 @@ static void shell_forget_lookup(struct turns *t)
     shell_forget_addresses(t);
 }
 
-/* A server whose name is denied is skipped while another name exists. If all are denied, DNS itself may be down. */
+/* A server whose name is denied is skipped, because its address may belong to another ensemble by now. But if every
+ * other server is denied too, or was unreachable in this outage, DNS itself may be down. */
 static bool shell_skips(const quoll_client *c, const struct turns *t)
 {
     for (size_t i = 0; t->denied && i < c->servers.servers.len; i++)
-        if (!c->turns[i].denied)
+        if (!c->turns[i].denied && c->turns[i].unreached_ms <= c->session.lost_ms)
             return true;
     return false;
 }
@@ -533,6 +535,8 @@ static void shell_conn_start(struct shell_conn *k)
     struct turns *t = k->turns;
     bool reuse = c->session.tried > 0 || t->unused_since_ms > c->session.lost_ms;
 
+    if (!k->probe)
+        t->unreached_ms = clock_mono_ms();
     /* An old address may belong to another ensemble by now, which would accept a new session. */
     if (!k->probe && c->session.id == 0 && (t->old || !reuse))
         shell_forget_addresses(t);

@@ -450,7 +450,35 @@ static void test_known_address_is_used_while_every_name_is_denied(void **state)
     server_stop(&s);
 }
 
-static void test_a_denied_name_is_skipped_while_another_one_exists(void **state)
+static void test_a_denied_name_is_skipped_while_another_server_is_reachable(void **state)
+{
+    static struct server s;
+    struct sockaddr_in sa = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    int electing = socket(AF_INET, SOCK_STREAM, 0);
+    pthread_t hang_up;
+    char before[32];
+
+    assert_int_equal(bind(electing, (struct sockaddr *)&sa, sizeof(sa)), 0);
+    assert_int_equal(getsockname(electing, (struct sockaddr *)&sa, &(socklen_t){ sizeof(sa) }), 0);
+    assert_int_equal(listen(electing, 8), 0);
+    assert_int_equal(pthread_create(&hang_up, NULL, hang_up_main, &electing), 0);
+    snprintf(before, sizeof(before), "127.0.0.1:%d", ntohs(sa.sin_port));
+    server_start(&s);
+    quoll_client *c = open_pod(before, &s, POD_FOUND);
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
+    pod_dns = POD_DENIED;
+    shutdown(s.connection, SHUT_RDWR);
+    await_count(&denials, 1);
+    assert_int_equal(s.accepted, 1);
+    quoll_close(c, NULL, NULL);
+    shutdown(electing, SHUT_RDWR);
+    pthread_join(hang_up, NULL);
+    close(electing);
+    server_stop(&s);
+}
+
+/* An address, or the machine's own name, still resolves during an outage of DNS. */
+static void test_a_denied_name_is_tried_once_the_other_servers_are_down(void **state)
 {
     static struct server s;
 
@@ -459,8 +487,7 @@ static void test_a_denied_name_is_skipped_while_another_one_exists(void **state)
     assert_int_equal(quoll_wait_connected(c, 20000), 0);
     pod_dns = POD_DENIED;
     shutdown(s.connection, SHUT_RDWR);
-    await_count(&denials, 1);
-    assert_int_equal(s.accepted, 1);
+    await_count(&s.accepted, 2);
     quoll_close(c, NULL, NULL);
     server_stop(&s);
 }
@@ -656,7 +683,8 @@ int main(void)
         cmocka_unit_test(test_known_address_is_used_while_dns_is_down),
         cmocka_unit_test(test_other_names_are_resolved_before_they_are_needed),
         cmocka_unit_test(test_known_address_is_used_while_every_name_is_denied),
-        cmocka_unit_test(test_a_denied_name_is_skipped_while_another_one_exists),
+        cmocka_unit_test(test_a_denied_name_is_skipped_while_another_server_is_reachable),
+        cmocka_unit_test(test_a_denied_name_is_tried_once_the_other_servers_are_down),
         cmocka_unit_test(test_a_name_that_vanishes_and_returns_is_followed),
         cmocka_unit_test(test_late_answer_ends_the_attempt_at_an_old_address),
         cmocka_unit_test(test_late_denial_ends_the_handshake_at_an_old_address),
