@@ -11,8 +11,7 @@ bool host_is_denied(int result)
     return result == EAI_NONAME || result == EAI_NODATA;
 }
 
-/* Without one, glibc tries 127.0.0.1, where a closed port is no outage. */
-static bool has_name_server(void)
+bool host_has_name_server(void)
 {
     FILE *file = fopen(_PATH_RESCONF, "re");
     char line[LINE_MAX];
@@ -32,7 +31,7 @@ static int prefer_dns_failure(int result)
 {
     bool dns_has_failed = _res.res_h_errno == TRY_AGAIN || _res.res_h_errno == NO_RECOVERY;
 
-    return host_is_denied(result) && dns_has_failed && has_name_server() ? EAI_AGAIN : result;
+    return host_is_denied(result) && dns_has_failed && host_has_name_server() ? EAI_AGAIN : result;
 }
 
 int host_lookup(const char *host, const char *port, int flags, struct addrinfo **ret)

@@ -81,10 +81,9 @@ void net_addr_set_port(struct sockaddr_storage *sa, uint16_t port)
         ((struct sockaddr_in *)(void *)sa)->sin_port = htons(port);
 }
 
-static int resolver_look_up(const char *host, int flags, struct sockaddr_storage *ret, size_t cap)
+/* Turns the result of a lookup into that of a qnet_resolve_fn, and frees `found`. */
+static int resolver_take(int rc, struct addrinfo *found, struct sockaddr_storage *ret, size_t cap)
 {
-    struct addrinfo *found = NULL;
-    int rc = host_lookup(host, NULL, flags, &found);
     size_t n = 0;
 
     if (rc != 0)
@@ -97,6 +96,22 @@ static int resolver_look_up(const char *host, int flags, struct sockaddr_storage
     }
     freeaddrinfo(found);
     return (int)n;
+}
+
+static int resolver_look_up(const char *host, int flags, struct sockaddr_storage *ret, size_t cap)
+{
+    struct addrinfo *found = NULL;
+    int rc = host_lookup(host, NULL, flags, &found);
+
+    return resolver_take(rc, found, ret, cap);
+}
+
+int confirmed_resolve(void *data, const char *host, struct sockaddr_storage *ret, size_t cap)
+{
+    struct addrinfo *found = NULL;
+    int rc = host_lookup_confirmed(host, &found);
+
+    return resolver_take(rc, found, ret, cap);
 }
 
 int system_resolve(void *data, const char *host, struct sockaddr_storage *ret, size_t cap)

@@ -27,7 +27,7 @@ bool java_net_prefers_ipv4(void)
 int java_net_resolve(void *unused, const char *host, struct sockaddr_storage *ret, size_t cap)
 {
     char *bare = host[0] == '[' ? x_strndup(host + 1, strcspn(host + 1, "]")) : x_strdup(host);
-    int n = system_resolve(NULL, bare, ret, cap), first = java_net_prefers_ipv4() ? AF_INET : AF_INET6;
+    int n = confirmed_resolve(NULL, bare, ret, cap), first = java_net_prefers_ipv4() ? AF_INET : AF_INET6;
 
     free(bare);
     if (first == AF_INET6 && java_property_is("java.net.preferIPv6Addresses", "system"))

@@ -28,7 +28,7 @@ static int name_check_address(const char *name, const struct addrinfo *address)
 {
     struct addrinfo *list;
     bool found = false;
-    int rc = host_lookup(name, NULL, 0, &list);
+    int rc = host_lookup_confirmed(name, &list);
 
     if (rc != 0)
         return rc;
@@ -41,7 +41,7 @@ static int name_check_address(const char *name, const struct addrinfo *address)
 static int reverse_name(const char *host, char name[NI_MAXHOST])
 {
     struct addrinfo *address;
-    int rc = host_lookup(host, NULL, 0, &address);
+    int rc = host_lookup_confirmed(host, &address);
 
     if (rc != 0)
         return rc;

@@ -663,7 +663,7 @@ static struct qnet_options net_options(const struct server *s)
         .ipv4_only = java_net_ipv4_only(),
         .on_one_host = like_java && ensemble_is_on_this_host(s),
         .one_address_per_name = like_java,
-        .resolve = like_java ? java_net_resolve : NULL,
+        .resolve = like_java ? java_net_resolve : confirmed_resolve,
         .tcp_keepalive = cfg->quorum_keepalive,
         .follow_source = cfg->in_statefulset,
         .bind_tries = cfg->election_bind_tries,

@@ -1,12 +1,15 @@
 """A failed lookup unlists no running instance, and a name that moves is followed, whatever nsswitch.conf says."""
+import contextlib
 import json
 import shlex
+import ssl
 
 import pytest
 
 from harness.clock import ManualClock
 from harness.nameserver import (A, AAAA, CLOSED, FORMERR, NAME_SERVER, NO_DATA, NXDOMAIN, PTR, REFUSED, SERVFAIL,
                                 SILENT, NamedHost)
+from harness.pki import Pki
 from harness.zkserver import eventually
 
 RED_HAT = "files dns myhostname"
@@ -104,6 +107,65 @@ def test_kerberos_keeps_a_members_full_name_during_an_outage(build_dir, host_wit
     with host_with(modules) as host:
         host.serve(answer)
         assert host.do(shlex.quote(str(build_dir / "tests/drivers/canonical_host")) + " web") == f"{expected}\n"
+
+
+# ---- a member whose certificate has only its address ----
+
+class Peer:
+    """Connects from 127.0.0.1 to a server that knows it by `name`."""
+
+    def __init__(self, host, name):
+        pki = Pki(host.folder, "ca")
+        key, _ = pki.key("member", "IP:127.0.0.1")
+        (host.folder / "myid").write_text("1")
+        (host.folder / "zoo.cfg").write_text(
+            f"dataDir={host.folder}\nclientPort=2181\ninitLimit=10\nsyncLimit=5\nsslQuorum=true\n"
+            f"ssl.quorum.keyStore.location={key}\nssl.quorum.trustStore.location={pki.ca}\n"
+            f"server.1=127.0.0.2:2888:3888\nserver.2={name}:2889:3889\n")
+        host.do("quoll server zoo.cfg --http-listen off >>log 2>&1 &")
+        self.host, self.context = host, ssl.create_default_context(cafile=pki.ca)
+        self.context.load_cert_chain(key)
+        self.context.check_hostname = False
+        eventually(self.is_admitted, what=lambda: host.do("cat log"))
+
+    def is_admitted(self):
+        """The server then waits for the first message."""
+        with self.context.wrap_socket(self.host.socket()) as sock, contextlib.suppress(ConnectionError, ssl.SSLError):
+            sock.connect(("127.0.0.2", 3888))
+            sock.settimeout(0.5)
+            try:
+                sock.recv(1)
+            except TimeoutError:
+                return True
+        return False
+
+    def expect_after_failed_lookup(self, admitted):
+        eventually(lambda: "last known address" in self.host.do("cat log"), what=lambda: self.host.do("cat log"))
+        eventually(lambda: self.is_admitted() == admitted, what=lambda: self.host.do("cat log"))
+
+
+# Like nscd and systemd-resolved, this reports every failure as a denial, and the process never uses the module "dns".
+CACHING = "files [NOTFOUND=return] dns"
+
+
+@pytest.mark.parametrize("modules, answer, admitted", [
+    (CACHING, SERVFAIL, True), (CACHING, CLOSED, True), (CACHING, NXDOMAIN, False), ("files # dns", SERVFAIL, False)])
+def test_a_member_is_admitted_by_its_address_until_dns_itself_denies_its_name(host_with, modules, answer, admitted):
+    with host_with(modules, hosts=f"127.0.0.1 {NAME}\n") as host:
+        host.serve(answer)
+        peer = Peer(host, NAME)
+        host.do(": > hosts")
+        peer.expect_after_failed_lookup(admitted)
+
+
+@each_order
+@pytest.mark.parametrize("failing, admitted", [("example.test", True), ("other.test", False)])
+def test_only_the_search_domain_that_had_a_members_address_decides(host_with, modules, failing, admitted):
+    with host_with(modules, NAME_SERVER + SEARCH) as host:
+        dns = host.serve(only(NAME, address="127.0.0.1"))
+        peer = Peer(host, "web")
+        dns.answer = lambda name, kind: SERVFAIL if name.endswith(failing) else NXDOMAIN
+        peer.expect_after_failed_lookup(admitted)
 
 
 # ---- whole tasks ----

@@ -21,6 +21,8 @@
 typedef int (*qnet_resolve_fn)(void *data, const char *host, struct sockaddr_storage *ret, size_t cap);
 
 int system_resolve(void *data, const char *host, struct sockaddr_storage *ret, size_t cap); /* by getaddrinfo */
+/* By host_lookup_confirmed. */
+int confirmed_resolve(void *data, const char *host, struct sockaddr_storage *ret, size_t cap);
 
 #define RESOLVER_THREADS   8
 #define RESOLVER_ADDRS_MAX 64 /* in one answer */
