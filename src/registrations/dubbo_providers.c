@@ -5,7 +5,8 @@
 #include "base/map.h"
 #include "client/inside.h"
 #include "sync/dubbo_url.h"
-#include "znodes/acl_list.h"
+#include "znodes/acl_writers.h"
+#include "znodes/restriction_lookup.h"
 
 struct dubbo_providers {
     struct dubbo_providers_handler h;
@@ -29,12 +30,15 @@ struct dubbo_application {
 
 /* ---- the guard ---- */
 
-/* No watch reports the change of an ACL, so it is read after each new URL. Responses arrive in order: the one to a check
- * is at least as recent as all URLs that are known by then. */
+/* No watch reports the change of an ACL, so each new URL starts a check, with one request in flight: the directories of
+ * the URLs, the restrictions, and last the parent of the instances. Responses arrive in order, so that last one is at
+ * least as recent as all URLs that are known by then. */
 struct guard_check {
     struct dubbo_providers *d; /* NULL: abandoned */
     char *application;
-    char *path; /* the parent of its instances, or the closest ancestor that may exist */
+    struct strs paths; /* that it has asked for */
+    char *ancestor;    /* the parent of its instances, or the closest ancestor that may exist */
+    struct restriction_lookup restrictions;
 };
 
 static void guard_abandon(void *check)
@@ -67,28 +71,120 @@ static void providers_guard_decide(struct dubbo_providers *d, const char *name, 
     d->h.on_application(d->h.data, dubbo_applications_root(d->root), name, a->has_been_open);
 }
 
-static void guard_on_acl(quoll_client *c, const struct quoll_result *res, void *data)
+static void guard_end(struct guard_check *check, int err, bool is_open)
 {
-    const int32_t needed = QUOLL_PERM_CREATE | QUOLL_PERM_DELETE;
-    struct guard_check *check = data;
     struct dubbo_providers *d = check->d;
-    bool is_missing = res->err == QUOLL_NO_NODE && check->path[1];
-    int err = res->err;
 
-    if (is_missing) /* then it depends on who may create it */
-        check->path[MAX(strrchr(check->path, '/') - check->path, (ptrdiff_t)1)] = '\0';
-    if (d && (is_missing || err == QUOLL_THROTTLED) && (err = quoll_get_acl(c, check->path, guard_on_acl, check)) == 0)
-        return;
     if (d)
         strmap_del_s(&d->checks, check->application);
     if (d && !client_is_outage(err)) { /* otherwise all applications are checked after the reconnection */
-        providers_guard_decide(d, check->application,
-                               err == 0 && (acl_list_public_perms(res->acls, res->acl_count) & needed) == needed);
+        providers_guard_decide(d, check->application, is_open);
         guard_report_synced(d);
     }
+    restriction_lookup_done(&check->restrictions);
+    strs_done(&check->paths);
     free(check->application);
-    free(check->path);
+    free(check->ancestor);
     free(check);
+}
+
+static void guard_continue(struct guard_check *check);
+
+/* Returns whether the check takes its next step. Otherwise it has ended, or after throttling has started again. */
+static bool guard_passes(struct guard_check *check, int err, bool is_open)
+{
+    if (check->d && err == 0 && is_open)
+        return true;
+    if (!check->d || err != QUOLL_THROTTLED) {
+        guard_end(check, err, false);
+        return false;
+    }
+    strs_done(&check->paths);
+    guard_continue(check);
+    return false;
+}
+
+static void guard_read_acl(struct guard_check *check, const char *path, quoll_done_fn then)
+{
+    int err = quoll_get_acl(check->d->client, path, then, check);
+
+    if (err != 0)
+        guard_end(check, err, false);
+}
+
+/* Adds the parent of an unlisted URL to `paths`. False: all are there. */
+static bool guard_add_directory(struct guard_check *check)
+{
+    const struct dubbo_application *a = strmap_get_s(&check->d->applications, check->application);
+
+    if (!a)
+        return false;
+    STRMAP_EACH(slot, &a->unlisted)
+    {
+        char *directory = x_strndup(slot->key, (size_t)(strrchr(slot->key, '/') - slot->key));
+        if (!strs_has(&check->paths, directory)) {
+            VEC_PUSH(&check->paths, directory);
+            return true;
+        }
+        free(directory);
+    }
+    return false;
+}
+
+/* A directory that has vanished has no URLs. */
+static void guard_on_directory(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    bool is_gone = res->err == QUOLL_NO_NODE;
+    bool is_public = is_gone || (acl_list_public_perms(res->acls, res->acl_count) & QUOLL_PERM_READ);
+
+    if (guard_passes(data, is_gone ? 0 : res->err, is_public))
+        guard_continue(data);
+}
+
+static void guard_on_instances(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    struct guard_check *check = data;
+
+    if (check->d && res->err == QUOLL_NO_NODE && check->ancestor[1]) { /* then it depends on who may create it */
+        check->ancestor[MAX(strrchr(check->ancestor, '/') - check->ancestor, (ptrdiff_t)1)] = '\0';
+        guard_read_acl(check, check->ancestor, guard_on_instances);
+        return;
+    }
+    if (!guard_passes(check, res->err, acl_anybody_registers(res->acls, res->acl_count)))
+        return;
+    if (guard_add_directory(check))
+        guard_read_acl(check, check->paths.items[check->paths.len - 1], guard_on_directory);
+    else
+        guard_end(check, 0, true);
+}
+
+static void guard_on_restrictions(void *data)
+{
+    const int32_t needed = QUOLL_PERM_READ | ACL_REGISTER;
+    struct guard_check *check = data;
+    bool is_open = true;
+
+    for (size_t i = 0; i < check->restrictions.all.len; i++) {
+        const struct stored_restriction *r = &check->restrictions.all.items[i];
+        is_open &=
+            !r->enforced || (r->acl.len > 0 && (acl_list_public_perms(r->acl.items, r->acl.len) & needed) == needed);
+    }
+    if (guard_passes(check, check->restrictions.err, is_open))
+        guard_read_acl(check, check->ancestor, guard_on_instances);
+}
+
+static void guard_continue(struct guard_check *check)
+{
+    if (guard_add_directory(check)) {
+        guard_read_acl(check, check->paths.items[check->paths.len - 1], guard_on_directory);
+        return;
+    }
+    free(check->ancestor);
+    check->ancestor = x_asprintf("%s/%s", dubbo_applications_root(check->d->root), check->application);
+    strs_add(&check->paths, check->ancestor);
+    restriction_lookup_done(&check->restrictions);
+    check->restrictions = (struct restriction_lookup){ 0 };
+    restriction_lookup_start(&check->restrictions, check->d->client, &check->paths, guard_on_restrictions, check);
 }
 
 static void guard_start(struct dubbo_providers *d, const char *application)
@@ -96,13 +192,9 @@ static void guard_start(struct dubbo_providers *d, const char *application)
     if (strmap_get_s(&d->checks, application))
         return;
     struct guard_check *check = x_malloc(sizeof(*check));
-    *check = (struct guard_check){ .d = d,
-                                   .application = x_strdup(application),
-                                   .path = x_asprintf("%s/%s", dubbo_applications_root(d->root), application) };
+    *check = (struct guard_check){ .d = d, .application = x_strdup(application) };
     strmap_set_s(&d->checks, application, check);
-    int err = quoll_get_acl(d->client, check->path, guard_on_acl, check);
-    if (err != 0)
-        guard_on_acl(d->client, &(struct quoll_result){ .err = err }, check);
+    guard_continue(check);
 }
 
 /* ---- the index ---- */

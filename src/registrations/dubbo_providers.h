@@ -1,8 +1,9 @@
 /* dubbo_providers.h - `--from dubbo`: the providers that register a URL for each interface, sorted by application and
  * merged with the instances of that application. Layout: sync/dubbo_url.h.
  *
- * Guard      A guarded tree lists the URLs of an application only if anybody may create and delete its instances, so
- *            they give nobody more access. The ACLs below the root prove nothing: a stranger may have set them.
+ * Guard      A guarded tree lists the URLs of an application only if anybody may create and delete its instances, and
+ *            may read the URLs, so they give nobody more access. A restriction counts as an ACL does. That an ACL below
+ *            the root limits the writers proves nothing: a stranger may have set it.
  * Threading  The client's loop. */
 #ifndef REGISTRATIONS_DUBBO_PROVIDERS_H
 #define REGISTRATIONS_DUBBO_PROVIDERS_H

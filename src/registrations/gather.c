@@ -586,7 +586,7 @@ static void gather_dubbo(struct gathering *g, const char *source, struct registr
         g->memory->has_unlisted = true;
         gather_complain(
             g,
-            "skipping Dubbo's provider URLs of %s: an ACL restricts who may register there; if you trust the writers of %s, use --registrations curator,dubbo",
+            "skipping Dubbo's provider URLs of %s: an ACL or a restriction limits who may register there or read the URLs; to list what is in %s anyway, use --registrations curator,dubbo",
             source, t->from);
     }
     dubbo_providers_merge(g->reader, application, dubbo);

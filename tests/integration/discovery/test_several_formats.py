@@ -7,8 +7,11 @@ from urllib.parse import quote_plus
 import pytest
 from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
 
+from harness import clients
+from harness.either import either_server
 from harness.quollproc import QuollProcess, quoll
 from harness.zkserver import WAIT_S, eventually, free_port
+from test_marker_restrictions import SUPER, digest
 
 BOTH = "curator,dubbo"
 OWNER = make_digest_acl("owner", "secret", all=True)
@@ -222,6 +225,33 @@ def test_a_strangers_url_does_not_change_a_closed_name(site, closed, later):
         sync.end()
         site.sync(BOTH)
         site.expect("api", "dubbo", "10.0.0.6:20880")
+
+
+def expect_no_urls(site):
+    sync = site.sync("curator", flags=["--auth=digest:owner:secret"])
+    eventually(lambda: "skipping Dubbo's provider URLs of /services/api" in sync.log_tail(), what=sync.log_tail)
+    site.expect("api", "dubbo", "10.0.0.1:20880")
+
+
+def test_the_registry_shows_no_private_url_that_sync_was_not_told_to_read(site):
+    site.instance("api", "10.0.0.1")
+    site.url("api", "10.0.0.1")
+    site.zk.set_acls(site.url("api", "10.0.0.6", interface="a.Private").rsplit("/", 1)[0], [OWNER])
+    expect_no_urls(site)
+
+
+@pytest.mark.parametrize("tree", ("/services", "/dubbo"))
+def test_a_restriction_keeps_urls_out_as_an_acl_does(build_dir, tmp_path, tree):
+    with either_server(build_dir, "quoll", **{"DigestAuthenticationProvider.superDigest": digest(SUPER)}) as server, \
+            contextlib.ExitStack() as stack:
+        zk = clients.connect(server.address)
+        stack.callback(clients.close, zk)
+        site = stack.enter_context(Site(build_dir, server, zk, tmp_path))
+        site.instance("api", "10.0.0.1")
+        site.url("api", "10.0.0.6")
+        quoll(build_dir, "restrict", site.root + tree, f"digest:{digest('owner:secret')}:cdrwa", "--enforce", "--force",
+              "--zk", server.address, "--auth", f"digest:{SUPER}")
+        expect_no_urls(site)
 
 
 def test_a_restart_of_sync_keeps_a_name_that_has_only_urls(site):
