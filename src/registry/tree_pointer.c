@@ -14,6 +14,14 @@ void tree_pointer_done(struct tree_pointer *p)
     VEC_DONE(p);
 }
 
+bool tree_pointer_has(const struct tree_pointer *p, const char *path)
+{
+    for (size_t i = 0; i < p->len; i++)
+        if (strcmp(p->items[i].path, path) == 0)
+            return true;
+    return false;
+}
+
 bool tree_pointer_add(struct tree_pointer *p, const char *path, int64_t czxid)
 {
     for (size_t i = 0; i < p->len; i++) {

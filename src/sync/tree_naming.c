@@ -14,7 +14,7 @@ struct named_tree {
     struct sync *s; /* NULL: stopped, and waiting for an answer */
     char *root;
     struct state_listener listener;
-    bool busy, again;
+    bool busy, again, told_full;
     struct acl_list registry_acl, root_acl;
     int64_t registry_czxid;
     char *wanted; /* the root's data, as an operator would set it */
@@ -85,12 +85,25 @@ static void naming_ask_operator(struct named_tree *t, const char *why)
              t->root, why, t->root, t->wanted);
 }
 
+/* Entries outlast their registries, and a full list also hides the registries that it does not name. */
+static void naming_note_room(struct named_tree *t, bool has_room)
+{
+    if (!has_room && !t->told_full)
+        log_warn("sync",
+                 "cannot name the registry in %s: that znode already names %d registries, so members and quoll publish "
+                 "ignore this one's drains and rules. Remove the entries of retired clusters with 'quoll set'",
+                 t->root, TREE_REGISTRIES_MAX);
+    t->told_full = !has_room;
+}
+
 static void naming_on_set(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct named_tree *t = data;
 
     if (t->s && res->err == QUOLL_NO_AUTH)
         naming_ask_operator(t, "sync may not write that znode");
+    else if (t->s && res->err == QUOLL_QUOTA_EXCEEDED)
+        naming_ask_operator(t, "a quota leaves no room; raise it");
     naming_end(t); /* if another cluster's sync came first, the watch has fired */
 }
 
@@ -109,6 +122,7 @@ static void naming_on_data(quoll_client *c, const struct quoll_result *res, void
     char *text = tree_pointer_encode(&pointer);
     bool lacks_vouching = tree_pointer_add(&pointer, t->s->base, czxid);
 
+    naming_note_room(t, tree_pointer_has(&pointer, t->s->base));
     free(t->wanted);
     t->wanted = tree_pointer_encode(&pointer);
     tree_pointer_done(&pointer);

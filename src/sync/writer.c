@@ -51,6 +51,7 @@ static void maybe_free(struct writer *w)
     acl_list_done(&w->protected_acl);
     strs_done(&w->ignored);
     strs_done(&w->selection.rivals);
+    free(w->selection.recorded_trees);
     free(w);
 }
 
@@ -236,8 +237,8 @@ static char *leader_data(const struct writer *own, uint64_t epoch, enum registry
     wr_printf(&w, "{\"epoch\":%llu,", (unsigned long long)epoch);
     if (own->server)
         wr_printf(&w, "\"apiServer\":\"%s\",", own->server);
-    if (own->trees)
-        wr_printf(&w, "\"trees\":%s,", own->trees);
+    if (selection_trees(own))
+        wr_printf(&w, "\"trees\":%s,", selection_trees(own));
     if (catching_up)
         wr_text(&w, "\"catchingUp\":true,");
     if (pods != REGISTRY_PODS_UNTRACKED)

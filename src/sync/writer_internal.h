@@ -12,6 +12,7 @@
 struct writer_selection {
     char own[SELECTION_LEN + 1];
     char recorded[SELECTION_LEN + 1]; /* in .leader, as of our last attempt to claim it */
+    char *recorded_trees;             /* the same for "trees", as JSON; NULL: it has none */
     struct strs rivals;               /* of the other candidates, at the last look */
     bool stood_by;                    /* for a running instance with another selection */
     bool must_record;
@@ -94,6 +95,7 @@ void selection_note_predecessor(struct writer *w, const char *name);
 bool selection_covers_registrations(const struct writer *w, const char *name);
 void selection_on_claim(struct writer *w, struct buf leader_data);
 bool selection_must_give_way(const struct writer *w);
+const char *selection_trees(const struct writer *w); /* for .leader, as JSON; may be NULL */
 void selection_review(struct writer *w);
 
 /* writer_base.c */

@@ -76,6 +76,8 @@ void selection_on_claim(struct writer *w, struct buf leader_data)
     s->recorded[0] = '\0';
     if (recorded && strlen(recorded) == SELECTION_LEN && strspn(recorded, "0123456789abcdef") == SELECTION_LEN)
         memcpy(s->recorded, recorded, sizeof(s->recorded));
+    free(s->recorded_trees);
+    s->recorded_trees = json_dumps(json_object_get(o, "trees"), JSON_COMPACT);
     json_decref(o);
     s->must_record = false;
     if (!had_leader || !s->own[0])
@@ -84,6 +86,12 @@ void selection_on_claim(struct writer *w, struct buf leader_data)
         s->provisional_until_ms = clock_mono_ms() + PROVISIONAL_MINUTES * 60 * 1000;
     else
         selection_adopt(w);
+}
+
+/* A provisional leader must not end the drains in a tree that only the recorded flags name. */
+const char *selection_trees(const struct writer *w)
+{
+    return w->selection.provisional_until_ms != 0 ? w->selection.recorded_trees : w->trees;
 }
 
 /* Ends a provisional term whose time is over. */

@@ -60,10 +60,10 @@ class Site(contextlib.ExitStack):
         return Program(self, [self.build_dir / "quoll", "member", "--zk", address or self.address, path, "--port=80",
                               *([f"--address={host}"] if host else []), *flags], None)
 
-    def sync(self, *flags):
+    def sync(self, *flags, reads=("--registrations=curator",)):
         (self.tmp_path / "none.yaml").write_text("# no Services\n")
         return self.enter_context(QuollProcess(self.build_dir, "sync", "--zk", self.address, "--manifests",
-                                               self.tmp_path / "none.yaml", "--registrations=curator", *flags))
+                                               self.tmp_path / "none.yaml", *reads, *flags))
 
     def drain(self, host=HOST, cluster=f"{ROOT}/default", data=None, **fields):
         """Replaces the record as quoll drain does."""

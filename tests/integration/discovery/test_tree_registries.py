@@ -99,6 +99,40 @@ def test_a_drain_leaves_a_tree_alone_that_no_sync_reads(site):
     assert not site.zk.exists("/services")
 
 
+def test_a_drain_outlasts_a_provisional_leader_that_reads_other_trees(site):
+    site.zk.create("/services", b"10.0.0.9")
+    leader = site.sync()
+    site.drain()
+    standby = site.sync("--registrations=curator=/other", reads=())
+    leader.end()
+    eventually(lambda: "leading provisionally" in standby.log_tail(), what=standby.log_tail)
+    site.member().says("drained: ")
+    assert not site.children()
+
+
+def test_a_root_that_sync_cannot_write_is_logged(build_dir, tmp_path):
+    with either_server(build_dir, "quoll", enforceQuota="true") as server, \
+            Site(build_dir, server.address, tmp_path) as site:
+        site.zk.create("/services")
+        quota = f"/zookeeper/quota/{tmp_path.name}/services"
+        admin = clients.connect(server.address)
+        site.callback(clients.close, admin)
+        admin.create(f"{quota}/zookeeper_limits", b"count=-1,bytes=-1=;byteHardLimit=10", makepath=True)
+        admin.create(f"{quota}/zookeeper_stats", b"count=0,bytes=0")
+        sync = site.sync("--registry-root=/elsewhere")
+        eventually(lambda: re.search("cannot name the registry in /services: .*[Qq]uota", sync.log_tail()),
+                   what=sync.log_tail)
+
+
+def test_a_root_that_is_full_of_retired_registries_is_logged(site):
+    retired = [{"path": f"{ROOT}/ci{n}"} for n in range(64)]
+    site.zk.create("/services", json.dumps({"quollRegistries": retired, "schema": 1}).encode())
+    sync = site.sync()
+    eventually(lambda: "already names 64 registries" in sync.log_tail(), what=sync.log_tail)
+    site.zk.set("/services", b"")
+    eventually(lambda: DEFAULT in named(site))
+
+
 def test_a_drain_outlasts_the_root_that_named_its_registry(site):
     sync = site.sync("--registry-root=/elsewhere")
     member = site.member()

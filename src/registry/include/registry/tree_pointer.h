@@ -21,6 +21,7 @@ struct tree_pointer VEC(struct named_registry); /* zero is empty */
 /* Replaces *p. Empty data names no registry. RC_MALFORMED, also for a newer schema, leaves *p as it is. */
 int tree_pointer_decode(struct buf data, struct tree_pointer *p);
 char *tree_pointer_encode(const struct tree_pointer *p); /* owned */
+bool tree_pointer_has(const struct tree_pointer *p, const char *path);
 /* Adds the registry, or replaces its czxid unless the new one is 0. Returns whether p has changed; a full one does not. */
 bool tree_pointer_add(struct tree_pointer *p, const char *path, int64_t czxid);
 void tree_pointer_done(struct tree_pointer *p);
