@@ -434,7 +434,7 @@ static bool weights_add_rules(struct published *t, struct gathering *g)
         return true;
     }
     char *record = x_asprintf("%s/" REGISTRY_WEIGHTS "/%s", r->base, t->name);
-    bool readable = stored_rules_read(g, r->records, record);
+    bool readable = stored_rules_read(g, r->records, record, NULL);
     free(record);
     bool of_other_tree = rules->source && !rules->assumed && !path_is_within(rules->source, tree->from) &&
                          !path_is_within(rules->source, tree->tree);

@@ -132,6 +132,20 @@ static bool name_lags(const struct change *c, const struct stored_name *n)
     return false;
 }
 
+/* Another cluster may want weight 0 for another provider. A label or a join shows its hosts only by its instances. */
+static bool change_meets_leftover(const struct change *c, const struct stored_name *n, const struct finding *f)
+{
+    struct host_set provider = { 0 };
+    bool meets = finding_is_left_at(f, &c->rule.hosts);
+
+    if (f->rule)
+        (void)host_set_parse(f->rule, &provider); /* an invalid one matches nothing */
+    for (size_t i = 0; i < n->instances.len && !meets; i++)
+        meets = host_set_matches(&provider, &n->instances.items[i]) && change_covers(c, &n->instances.items[i]);
+    host_set_done(&provider);
+    return meets;
+}
+
 static void verdict_of_findings(struct verdict *v, const struct stored_name *n)
 {
     const struct change *c = v->change;
@@ -141,7 +155,7 @@ static void verdict_of_findings(struct verdict *v, const struct stored_name *n)
         bool applies = finding_concerns(f, &c->rule) && !c->removes;
 
         if (f->code == FINDING_DUBBO_LEFTOVER)
-            applies = change_gives_calls(c);
+            applies = change_gives_calls(c) && change_meets_leftover(c, n, f);
         if (applies || f->code == FINDING_UNKNOWN)
             verdict_add(v, finding_effect(f->code), finding_patience(f->code), "%s", f->text);
     }
@@ -227,7 +241,7 @@ static int change_read_cluster(const struct change *c, struct stored_cluster *k,
 
     if (err != 0 || !(is_first || k->is_current))
         return err;
-    if (c->rule.kind == RULE_DRAIN && !c->removes)
+    if (c->rule.kind == RULE_DRAIN)
         err = cluster_find_reported(k, &c->rule);
     return err != 0 ? err : cluster_read_names(k);
 }

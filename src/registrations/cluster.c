@@ -348,7 +348,9 @@ static void cluster_on_report(const char *path, const struct channel_reply *znod
     (void)findings_decode(znode->data, &all); /* an unreadable one matters only for a name that is concerned anyway */
     FINDINGS_EACH(f, &all)
     {
-        if (finding_concerns(f, search->drain) && name_is_label(name, strlen(name)))
+        bool concerns = finding_concerns(f, search->drain) || finding_is_left_at(f, &search->drain->hosts);
+
+        if (concerns && name_is_label(name, strlen(name)))
             (void)cluster_concern(search->cluster, full);
     }
     findings_done(&all);

@@ -111,13 +111,16 @@ static bool copy_has_dubbo_port(const struct weight_rules *rules)
     return is_dubbo;
 }
 
-/* NULL: the name is not Dubbo's. A record may lack the application. */
+/* NULL: the name is not Dubbo's. A record may lack the application, which a directory of URLs does not show. */
 static const char *copy_application(const struct registration_tree *dubbo, const struct weight_rules *rules)
 {
     bool is_dubbo =
         rules->only_dubbo || (!dubbo->twin && copy_is_child(rules->source, dubbo->tree)) || copy_has_dubbo_port(rules);
+    bool has_urls = path_is_within(rules->source, dubbo->from) && !copy_is_child(rules->source, dubbo->tree);
 
-    return rules->application ? rules->application : is_dubbo ? strrchr(rules->source, '/') + 1 : NULL;
+    if (rules->application || !is_dubbo || has_urls)
+        return rules->application;
+    return strrchr(rules->source, '/') + 1;
 }
 
 static const struct registration_tree *copy_dubbo_tree(const struct copy_weights *w)

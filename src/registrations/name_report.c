@@ -22,27 +22,42 @@ static void report_count_copy(const struct quoll_cache_node *node, void *data)
         copies->count++;
 }
 
-static void report_find_url_copy(const struct quoll_cache_node *node, void *found)
+struct url_search {
+    const struct weight_rules *rules;
+    bool found;
+};
+
+/* A join has caused it, or --format dubbo. */
+static void report_find_url_copy(const struct quoll_cache_node *node, void *data)
 {
-    *(bool *)found |= strstr(node->path, DUBBO_JOINED_KEY) != NULL;
+    struct url_search *search = data;
+    struct dubbo_url u;
+
+    if (search->found || !strstr(node->path, DUBBO_SERVICE_KEY) ||
+        dubbo_url_decode(strrchr(node->path, '/') + 1, &u, NULL) < 0)
+        return;
+    const struct rule *rule = rules_find(search->rules, dubbo_url_param(&u, DUBBO_SERVICE_KEY));
+    search->found = rule && rule->kind == RULE_JOIN;
+    dubbo_url_done(&u);
 }
 
 /* Consumers find the URLs of pods beside those of the name's own providers. */
-static bool report_has_url_copies(const struct registration_tree *t, const char *application)
+static bool report_has_url_copies(const struct registration_tree *t, const char *application,
+                                  const struct weight_rules *rules)
 {
     struct strmap seen = { 0 };
-    bool found = false;
+    struct url_search search = { .rules = rules };
 
     STRMAP_EACH(slot, dubbo_providers_urls(t->dubbo, application))
     {
         char *parent = x_strndup(slot->key, (size_t)(strrchr(slot->key, '/') - slot->key));
 
-        if (!found && !strmap_set_s(&seen, parent, &seen))
-            quoll_cache_children(dubbo_providers_cache(t->dubbo), parent, report_find_url_copy, &found);
+        if (!search.found && !strmap_set_s(&seen, parent, &seen))
+            quoll_cache_children(dubbo_providers_cache(t->dubbo), parent, report_find_url_copy, &search);
         free(parent);
     }
     strmap_done(&seen, NULL);
-    return found;
+    return search.found;
 }
 
 static struct pod_copies report_copies(const struct gathering *g, const char *parent)
@@ -60,7 +75,7 @@ static struct pod_copies report_copies(const struct gathering *g, const char *pa
         struct pod_copies instances = { 0 };
         char *application = x_asprintf("%s/%s", t->tree, registered);
         quoll_cache_children(t->cache, application, report_count_copy, &instances);
-        copies.for_dubbo |= instances.for_dubbo || report_has_url_copies(t, registered);
+        copies.for_dubbo |= instances.for_dubbo || report_has_url_copies(t, registered, &g->memory->rules);
         free(application);
     }
     return copies;

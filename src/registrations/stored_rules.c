@@ -3,7 +3,51 @@
 
 #include "client/inside.h"
 
-bool stored_rules_read(struct gathering *g, const quoll_cache *cache, const char *record)
+/* The record of an unscaled join does not say which frameworks have the name, and its source may be a directory of URLs. */
+static void stored_rules_describe(struct gathering *g)
+{
+    struct weight_rules *rules = &g->memory->rules;
+    struct strs other_parents = { 0 };
+    bool has_dubbo = false;
+
+    for (size_t i = 0; i < g->registrations.list.len; i++) {
+        const struct registration *r = g->registrations.list.items[i];
+
+        has_dubbo |= r->framework == FRAMEWORK_DUBBO;
+        if (r->framework != FRAMEWORK_DUBBO)
+            registration_add_parent(r, &other_parents);
+    }
+    if (has_dubbo && g->source && !rules->application) {
+        rules->application = x_strdup(registration_reader_name(g->reader, g->source));
+        rules->only_dubbo = other_parents.len == 0;
+    }
+    if (has_dubbo && other_parents.len > 0) {
+        free(rules->source);
+        rules->source = x_strdup(other_parents.items[0]);
+    }
+    strs_done(&other_parents);
+}
+
+/* While a registration is in doubt, the others do not show the scale of an unscaled rule. Its stored effect does. */
+static void stored_rules_keep_effect(struct weight_rules *rules, const quoll_cache *cache, const char *service)
+{
+    struct weight_rules shown = { 0 };
+
+    for (size_t i = 0; i < rules->list.len; i++) {
+        struct rule *rule = &rules->list.items[i];
+
+        if (rule->is_unscaled && shown.list.len == 0)
+            stored_rules_recover(&shown, cache, service);
+        const struct rule *effect = rule->is_unscaled ? rules_find(&shown, rule->target) : NULL;
+        if (effect) {
+            rule->weight = effect->weight;
+            rule->is_unscaled = false;
+        }
+    }
+    rules_done(&shown);
+}
+
+bool stored_rules_read(struct gathering *g, const quoll_cache *cache, const char *record, const char *service)
 {
     const struct quoll_cache_node *node = quoll_cache_get(cache, record);
     bool readable = node ? rules_decode(buf_of(node->data, node->data_len), &g->memory->rules) == 0
@@ -17,7 +61,11 @@ bool stored_rules_read(struct gathering *g, const quoll_cache *cache, const char
                 record));
     else if (!node)
         rules_done(&g->memory->rules);
+    if (service && g->input.doubts.len > 0)
+        stored_rules_keep_effect(&g->memory->rules, cache, service);
     g->has_converted_rules = rules_convert(&g->memory->rules, &g->registrations) && readable;
+    if (g->has_converted_rules && rules_join_any(&g->memory->rules))
+        stored_rules_describe(g);
     return readable;
 }
 

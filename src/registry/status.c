@@ -152,6 +152,19 @@ bool finding_concerns(const struct finding *f, const struct rule *rule)
     return !f->rule || strcmp(f->rule, rule->target) == 0;
 }
 
+bool finding_is_left_at(const struct finding *f, const struct host_set *hosts)
+{
+    struct host_set provider = { 0 };
+
+    if (f->code != FINDING_DUBBO_LEFTOVER || !f->rule || !host_set_parse(f->rule, &provider))
+        return false;
+    const struct host_entry *h = provider.hosts.items;
+    const struct rule_subject subject = { .ip = h->ip, .host = h->name, .ports = { h->port }, .port_count = 1 };
+    bool is_left = host_set_has(hosts, &subject);
+    host_set_done(&provider);
+    return is_left;
+}
+
 void findings_done(struct findings *all)
 {
     for (size_t i = 0; i < all->len; i++) {

@@ -12,7 +12,7 @@ from kazoo.exceptions import NoNodeError
 from kazoo.security import make_acl, make_digest_acl
 
 from harness import clients, manifests
-from harness.quollproc import QuollProcess, quoll
+from harness.quollproc import NO_CACHE_WAIT, QuollProcess, quoll
 from harness.zkserver import eventually
 
 Json = dict[str, Any]
@@ -43,8 +43,8 @@ def service(name: str = "web", pods: tuple[str, ...] = (A, B), dubbo: str = API,
     return objects
 
 
-def rule(target: str, weight: int, legacy: bool = False) -> Json:
-    return {"target": target, "weight": weight, "joins": target.endswith(".shop"), "by": "me" if legacy else "me (v2)"}
+def rule(target: str, weight: int, by: str = "me (v2)") -> Json:
+    return {"target": target, "weight": weight, "joins": target.endswith(".shop"), "by": by}
 
 
 def expect(found: Callable[[], object], wanted: object) -> None:
@@ -190,7 +190,7 @@ def test_node_ports_are_no_more_than_the_pods(site: Site) -> None:
     assert site.copies()[0] in two
     site.rules(rule("web.shop", 5), rule(two[0], 0))
     expect(lambda: (len(site.copies()), set(two) & set(site.copies())), (2, {two[1]}))
-    site.rules(rule("web.shop", 5, legacy=True))
+    site.zk.delete(RECORD)
     expect(lambda: len(site.copies()), 6)
 
 
@@ -262,7 +262,7 @@ def test_dubbo_providers_take_the_weight_and_name_without_a_gap_or_a_new_warm_up
     for weight in 5, 300:
         site.rules(rule("web.shop", weight), application="web", onlyDubbo=True)
         site.expect_providers("web", weight)
-    site.rules(rule("web.shop", 5, legacy=True))
+    site.rules()
     site.expect_providers(OWN_APP, 7)
     assert min(sizes) == 3
     site.rules(rule("web.shop", 0))
@@ -319,7 +319,6 @@ def test_node_ports_divide_the_weight_of_dubbo_pods(site: Site) -> None:
 def test_a_join_alone_registers_only_its_service_with_dubbo(site: Site) -> None:
     site.register_dubbo()
     site.deploy(service(), service("other", ("10.2.0.1",)), service("invalid", dubbo="?"))
-    site.rules(rule("web.shop", 5, legacy=True))
     sync = site.sync(DUBBO)
     site.settle(sync)
     assert not site.urls() and "invalid annotation" not in sync.log_tail()
@@ -439,12 +438,37 @@ def test_an_open_registry_cannot_publish_a_token(site: Site) -> None:
     expect(lambda: [url[2] for url in site.urls("token", "/dubbo/org.demo.Secret/providers")], ["s3cret"] * 2)
 
 
-def test_a_legacy_join_leaves_all_copies_alone(site: Site) -> None:
+def test_rules_of_0_8_0_apply_to_all_copies(site: Site) -> None:
     site.register_dubbo()
-    site.rules(rule("web.shop", 0, legacy=True), rule(A, 0, legacy=True), source="/c/web", application="web")
+    site.put("/c/web/1", {"address": VM, "port": 8080})
+    site.rules(rule("web.shop", 5, by="me"), rule(A, 0, by="me"))
     site.sync(f"{DUBBO},curator=/c", DUBBO_FORMAT, "--format=curator=/c/{name}")
-    site.expect_providers(OWN_APP)
-    expect(lambda: site.copies("/c/web"), [A, B])
+    expect(site.urls, [(B, "web", "5")])
+    expect(lambda: site.copies("/c/web"), [B])
+
+
+@pytest.mark.parametrize("form", PARENTS)
+def test_the_command_returns_once_the_copies_of_a_format_follow_the_join(site: Site, form: str) -> None:
+    parent, at = f"{PARENTS[form]}/web", {"host": VM, "port": 8080}
+    site.put(f"{parent}/member_1", {"address": VM, "serviceEndpoint": at, "status": "ALIVE", **at})
+    site.sync(f"--registrations={form}", f"--format={form}={PARENTS[form]}/{{name}}")
+    expect(lambda: (site.copies(parent), len(site.children(f"{REGISTRY}/zookeeper/web"))), ([A, B], 1))
+    for change, copies in (0, []), (100, [A, B]), (0, []), ("--reset", [A, B]):
+        quoll(site.build_dir, "weight", "--zk", site.address, "web.zookeeper", "web.shop", change, env=NO_CACHE_WAIT)
+        assert site.copies(parent) == copies
+        status = site.zk.exists(f"{REGISTRY}/.status")
+        assert site.zk.exists(parent).pzxid < status.mzxid
+
+
+def test_the_command_fails_while_the_copies_of_a_format_ignore_the_join(site: Site) -> None:
+    site.put("/services/web/1", {"id": "1", "address": VM, "port": 8080})
+    site.close_tree("/services/web", create=True)
+    site.sync(*CURATOR, AUTH, "--protect=false")
+    expect(lambda: (site.copies(), len(site.children(f"{REGISTRY}/zookeeper/web"))), ([A, B], 1))
+    done = quoll(site.build_dir, "weight", "--zk", site.address, AUTH, "web.zookeeper", "web.shop", 0, check=False,
+                 env=NO_CACHE_WAIT)
+    assert done.returncode == 6 and "give the pods 67%" in done.stderr, done.stderr
+    assert site.copies() == [A, B]
 
 
 def test_weight_zero_keeps_the_last_providers_of_an_interface(site: Site) -> None:

@@ -11,13 +11,14 @@ from harness import clients
 from harness.either import server_of_each_kind
 from harness.kube_api import write_kubeconfig
 from harness.kube_cluster import Cluster
-from harness.quollproc import QuollProcess, QuollUp, quoll
+from harness.quollproc import NO_CACHE_WAIT, QuollProcess, QuollUp, quoll
 from harness.zkserver import eventually
 
 server = server_of_each_kind()
 BASE, PARENT = "/quoll/registry/default", "/dubbo/config/dubbo"
 RULE = f"{PARENT}/Api:1:eu.configurators"
 A, B, C, D = (f"10.1.0.{n}:20880" for n in range(1, 5))
+POD = "10.0.0.1:8080"
 ON, EXPLICIT = ("--registrations=curator",), ("--registrations=dubbo", "--format=dubbo")
 SYNC, OWNER = "--auth=digest:sync:b", make_digest_acl("sync", "b", all=True)
 
@@ -74,6 +75,8 @@ class Site(contextlib.ExitStack):
 @pytest.fixture(name="site")
 def site_fixture(build_dir, server, tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
+    for name, value in NO_CACHE_WAIT.items():
+        monkeypatch.setenv(name, value)
     for name in "KUBECONFIG", "KUBERNETES_SERVICE_HOST":
         monkeypatch.delenv(name, raising=False)
     with Site(build_dir, server.address, tmp_path) as site:
@@ -348,15 +351,43 @@ def test_a_drain_of_an_instance_without_urls_fails(site, read, cause):
     assert done.returncode == 6 and cause in done.stderr, done.stderr
 
 
-def test_a_drain_reaches_providers_that_a_closed_tree_does_not_list(site):
+def sync_with_closed_tree(site):
+    """It lists the name web on the hosts of A and B, but not their URLs."""
     for host in "10.1.0.1", "10.1.0.2":
         site.put(f"/services/web/{host}", json.dumps({"address": host, "port": 80}).encode())
     site.zk.set_acls("/services", [OWNER, make_acl("world", "anyone", read=True)])
     site.sync()
     eventually(lambda: site.zk.exists(f"{BASE}/zookeeper/web"))
+
+
+def test_a_drain_reaches_providers_that_a_closed_tree_does_not_list(site):
+    sync_with_closed_tree(site)
     assert command(site, "drain", "10.1.0.1").returncode == 0 and site.items() == {A: 0, B: 100}
     assert not site.zk.exists(f"{BASE}/zookeeper/order")
     assert command(site, "drain", "10.1.0.1", "--undo").returncode == 0 and site.items() is None
+
+
+@pytest.mark.parametrize("cause", ("denied", "operator"))
+def test_a_drain_of_an_unlisted_provider_fails_while_its_rule_cannot_be_written(site, cause):
+    site.zk.ensure_path(PARENT)
+    if cause == "denied":
+        site.zk.set_acls(PARENT, [OWNER, make_acl("world", "anyone", read=True)])
+    else:
+        site.put(RULE, b"configVersion: v2.7\nconfigs: []\n")
+    site.put("/services/web/3", json.dumps({"address": "10.1.0.3", "port": 80}).encode())
+    sync_with_closed_tree(site)
+    done = command(site, "drain", "10.1.0.1")
+    assert done.returncode == 6 and "drain ignored by Dubbo's consumers of order.zookeeper" in done.stderr, done.stderr
+    assert not site.items() and command(site, "drain", "10.1.0.3").returncode == 0
+    assert command(site, "drain", "10.1.0.1", "--undo").returncode == 0
+
+
+def test_an_undo_fails_while_the_rule_still_drains_an_unlisted_provider(site):
+    sync_with_closed_tree(site)
+    assert command(site, "drain", "10.1.0.1").returncode == 0
+    site.zk.set(RULE, site.zk.get(RULE)[0].replace(b"weight: 100", b"weight: 99"))
+    done = command(site, "drain", "10.1.0.1", "--undo", "--wait=0")
+    assert done.returncode == 1 and f"{RULE} gives {A} weight 0" in done.stderr, done.stderr
 
 
 def test_a_join_exports_no_service_with_curator_alone(site, tmp_path):
@@ -365,23 +396,50 @@ def test_a_join_exports_no_service_with_curator_alone(site, tmp_path):
     api.put_service("shop", "order", annotations={"quoll.dev/dubbo": "Api?version=1&group=eu"})
     site.sync("--kubeconfig", write_kubeconfig(tmp_path / "config", api.url))
     site.settle()
-    command(site, "weight", "order.zookeeper", "order.shop", "5")
-    site.expect({A: 100, B: 100})
+    done = command(site, "weight", "order.zookeeper", "order.shop", "5", "--wait=0")
+    assert done.returncode == 6 and "pods not registered for Dubbo" in done.stderr, done.stderr
+    assert site.items() == {A: 100, B: 100}
     site.settle()
     assert len(site.zk.get_children("/dubbo/Api/providers")) == 2
 
 
-@pytest.mark.parametrize("flags", (EXPLICIT, (*ON, "--format=dubbo")), ids=("dubbo", "curator"))
-def test_a_join_gives_the_old_providers_a_weight(site, tmp_path, flags):
+def sync_with_pod(site, tmp_path, flags):
     api = Cluster()
     site.callback(api.stop)
     api.put_service("shop", "order", annotations={"quoll.dev/dubbo": "Api?version=1&group=eu"})
     site.sync("--kubeconfig", write_kubeconfig(tmp_path / "config", api.url), on=flags)
-    site.settle()
-    quoll(site.build_dir, "weight", "--zk", site.address, "order.zookeeper", "order.shop", "5")
-    site.expect({A: 100, B: 100, "10.0.0.1:8080": 5})
+    eventually(lambda: site.zk.exists(f"{BASE}/shop/order") and site.zk.exists(f"{BASE}/zookeeper/order"))
+
+
+def pod_urls(site):
+    """The application and the weight of each."""
+    urls = [urllib.parse.urlsplit(urllib.parse.unquote(name)) for name in site.zk.get_children("/dubbo/Api/providers")]
+    queries = [dict(urllib.parse.parse_qsl(url.query)) for url in urls if url.netloc == POD]
+    return [(query["application"], query.get("weight")) for query in queries]
+
+
+@pytest.mark.parametrize("flags", (EXPLICIT[:1], EXPLICIT, (*ON, "--format=dubbo")), ids=("join", "dubbo", "curator"))
+def test_a_join_returns_once_the_pods_and_the_old_providers_have_their_weights(site, tmp_path, flags):
+    sync_with_pod(site, tmp_path, flags)
+    for weight in 5, 7:
+        quoll(site.build_dir, "weight", "--zk", site.address, "order.zookeeper", "order.shop", weight)
+        assert pod_urls(site) == [("order", str(weight))] and site.items() == {A: 100, B: 100, POD: weight}
+    quoll(site.build_dir, "weight", "--zk", site.address, "order.zookeeper", "order.shop", 0)
+    assert not pod_urls(site)
     quoll(site.build_dir, "weight", "--zk", site.address, "order.zookeeper", "order.shop", "--reset")
-    site.expect(None)
+    assert site.items() is None and len(pod_urls(site)) == ("--format=dubbo" in flags)
+
+
+@pytest.mark.parametrize("read", ("dubbo", "curator,dubbo"))
+def test_a_join_of_0_8_0_registers_its_pods_as_providers_of_the_application(site, tmp_path, read):
+    record = {"schema": 1, "namespace": "zookeeper", "source": "/dubbo/Api/providers",
+              "ports": [{"name": "dubbo", "port": 20880}],
+              "rules": [{"target": "order.shop", "weight": 5, "joins": True, "by": "me"}]}
+    site.put(f"{BASE}/.weights/order", json.dumps(record).encode())
+    sync_with_pod(site, tmp_path, [f"--registrations={read}"])
+    eventually(lambda: pod_urls(site))
+    site.settle()
+    assert pod_urls(site) == [("order", "5")] and not site.zk.exists("/services")
 
 
 def test_up_needs_no_cluster(build_dir):
@@ -389,8 +447,8 @@ def test_up_needs_no_cluster(build_dir):
         for address in A, B:
             quoll(build_dir, "create", "--zk", up.zk, "-p", url_path(address))
         eventually(lambda: B in quoll(build_dir, "weight", "--zk", up.zk, "order.zookeeper").stdout)
-        quoll(build_dir, "weight", "--zk", up.zk, "order.zookeeper", A, "0")
-        eventually(lambda: "{weight: 0}" in quoll(build_dir, "get", "--zk", up.zk, RULE).stdout)
+        quoll(build_dir, "weight", "--zk", up.zk, "order.zookeeper", A, "0", env=NO_CACHE_WAIT)
+        assert "{weight: 0}" in quoll(build_dir, "get", "--zk", up.zk, RULE).stdout
 
 
 def command(site, *args):
@@ -411,9 +469,9 @@ def test_the_commands_say_that_an_operators_rule_wins(site):
     site.put(RULE, b"configVersion: v2.7\nconfigs: []\n")
     site.sync()
     site.settle()
-    for arguments, status in (["drain", B], 6), (["weight", "order.zookeeper", A, "5"], 0):
+    for arguments in ["drain", B], ["weight", "order.zookeeper", A, "5"]:
         done = command(site, *arguments)
-        assert done.returncode == status and RULE in done.stderr
+        assert done.returncode == 6 and RULE in done.stderr
     assert site.items() == {}
 
 
@@ -443,27 +501,27 @@ def test_a_restored_rule_ends_with_its_drain(site):
 
 
 def test_sync_reports_a_drain_that_remains_in_an_edited_rule(site):
-    def answer():
-        target = json.dumps({"hosts": [["10.1.0.1", 0]]}).encode()
-        question = site.zk.create(f"{BASE}/.drains/.ask-", target, ephemeral=True, sequence=True, makepath=True)
-        eventually(lambda: site.zk.exists(f"{question}-answer"))
-        return json.loads(site.zk.get(f"{question}-answer")[0])["dubbo"]["order.zookeeper"]
+    def expect_findings(*wanted):
+        def found():
+            stored = command(site, "get", f"{BASE}/.status/order").stdout or '{"findings": []}'
+            return [(f["code"], f["rule"]) for f in json.loads(stored)["findings"] if RULE in f["text"]]
+
+        site.settle()
+        eventually(lambda: found() == list(wanted), what=lambda: str(found()))
 
     site.rules({A: 0})
     sync = site.sync()
     site.expect({A: 0, B: 100})
     site.zk.set(RULE, site.zk.get(RULE)[0].replace(b"weight: 100", b"weight: 99"))
-    site.settle()
-    assert answer().startswith("the operator's rule")
+    expect_findings(("dubbo", A))
     site.rules({})
     for _ in "before", "after a restart":
-        site.settle()
-        assert answer().startswith("an operator's rule") and RULE in answer() and A in answer()
+        expect_findings(("dubbo-leftover", A))
         sync.end()
+        site.zk.delete(f"{BASE}/.status/order")
         sync = site.sync()
     site.zk.set(RULE, site.zk.get(RULE)[0].replace(b"weight: 0", b"weight: 1"))
-    site.settle()
-    assert answer() == ""
+    expect_findings()
 
 
 def start_and_drain(site, on=ON):

@@ -15,7 +15,7 @@ from harness.exposed import node
 from harness.kube_api import PublishedCluster, write_kubeconfig
 from harness.kube_cluster import Cluster
 from harness.paths import TOP
-from harness.quollproc import QuollProcess, quoll
+from harness.quollproc import NO_CACHE_WAIT, QuollProcess, quoll
 from harness.skipping import need_curator
 from harness.zkserver import eventually
 
@@ -82,11 +82,11 @@ class Move(contextlib.ExitStack):
             eventually(lambda name=name: self.zk.exists(f"{REGISTRY}/zookeeper/{name}"))
 
     def run(self, *args):
-        return quoll(self.build_dir, args[0], "--zk", self.address, *args[1:], check=False)
+        return quoll(self.build_dir, args[0], "--zk", self.address, *args[1:], check=False, env=NO_CACHE_WAIT)
 
-    def weight(self, *args, name="web"):
+    def weight(self, *args, name="web", status=0):
         done = self.run("weight", f"{name}.zookeeper", "web.shop", *args, "--force", SYNC)
-        assert done.returncode == 0, done.stderr
+        assert done.returncode == status, done.stderr
 
     def record(self, name="web", **members):
         """Joins web.shop as any writer of the registry could."""
@@ -96,7 +96,7 @@ class Move(contextlib.ExitStack):
         if not self.zk.exists(f"{REGISTRY}/.weights/model"):
             self.register("/services/model")
             eventually(lambda: self.zk.exists(f"{REGISTRY}/zookeeper/model"))
-            self.weight(5, name="model")
+            self.weight(100, name="model")
         return {"schema": 1, "namespace": "zookeeper", "source": WEB,
                 "rules": json.loads(self.zk.get(f"{REGISTRY}/.weights/model")[0])["rules"]}
 
@@ -138,8 +138,8 @@ def joined_fixture(move):
     """The sync that has registered ONE."""
     move.register()
     process = move.sync()
-    move.weight(5)
-    move.expect(ONE)
+    move.weight(5, status=6)  # Curator's callers give the pod an equal share
+    assert move.addresses() == [ONE]
     return process
 
 
@@ -157,7 +157,7 @@ def test_curator_has_an_instance_throughout_a_move(move, tmp_path):
                                                  stdout=out):
         move.weight(0)
         sees("old")
-        move.weight(5)
+        move.weight(100)
         sees(f"http://{ONE} old")
         move.zk.delete(f"{WEB}/old")
         move.pods(1, 2)
@@ -226,7 +226,7 @@ def test_an_api_outage_changes_nothing_but_a_weight_still_applies(move, joined):
     assert move.change_zxid() == before
     move.weight(0)
     move.expect()
-    move.weight(5)
+    move.weight(100)
     move.expect(ONE)
 
 
@@ -251,13 +251,10 @@ def test_an_unreadable_record_removes_nothing(move, joined):
     move.stays(ONE)
 
 
-def test_a_join_of_0_8_0_is_registered_only_when_it_is_repeated(move):
+def test_a_join_of_0_8_0_is_registered_like_any_other(move):
     move.register()
     move.sync()
     move.record(rules=[{"target": "web.shop", "weight": 5, "joins": True, "by": "me", "time": 1}])
-    eventually(lambda: ONE in move.run("resolve", "web.zookeeper", "--endpoints", "-o", "plain").stdout)
-    move.stays()
-    move.weight(5)
     move.expect(ONE)
 
 
@@ -268,7 +265,7 @@ def test_node_ports_are_registered_and_outlast_unknown_nodes(move):
     move.pods(1, 2)
     move.register()
     first = move.sync()
-    move.weight(5)
+    move.weight(100)
     move.expect("192.0.2.1:30080", "192.0.2.2:30080")
     first.end()
     move.forbid_nodes()
@@ -310,7 +307,7 @@ def test_unknown_nodes_keep_a_pod_only_while_it_exists(move):
     pods(1, 2)
     move.register()
     move.sync()
-    move.weight(5)
+    move.weight(100)
     move.expect(ONE, TWO)
     move.expose()
     eventually(lambda: b"30080" in move.zk.get(f"{REGISTRY}/shop/web")[0])
@@ -340,7 +337,7 @@ def test_metadata_is_written_only_for_callers_that_have_the_class_of_spring(move
     move.api.put_service("shop", "web", annotations={"metadata.quoll.dev/zone": "a"})
     move.register()
     move.sync()
-    move.weight(5)
+    move.weight(100)
     move.expect(ONE)
     assert payloads() == [None]
     move.register(payload=SPRING)
@@ -386,7 +383,7 @@ def test_each_format_gets_its_ports(move, kind):
     move.put("/tree/web/member_1", {**old, "address": old["host"], "sslPort": 443, "serviceEndpoint": old,
                                     "additionalEndpoints": {"https": {**old, "port": 443}}, "status": "ALIVE"})
     move.sync(formats=f"{kind}=/tree")
-    move.weight(5)
+    move.weight(100)
     move.expect(ONE, parent="/tree/web")
     data, = move.copies("/tree/web").values()
     assert kind != "serverset" or data["additionalEndpoints"] == {"https": {"host": "10.0.0.1", "port": 8443}}
@@ -436,7 +433,7 @@ def test_the_group_of_the_name_lists_the_pods_as_it_lists_other_copies(move):
 def test_a_name_with_capitals_is_written_once(move):
     move.register("/services/Pay")
     move.sync()
-    move.weight(5, name="pay")
+    move.weight(100, name="pay")
     move.expect(ONE, parent="/services/Pay")
     move.settle()
     assert not move.zk.exists("/services/pay")
@@ -503,7 +500,7 @@ def test_an_open_registry_does_not_lend_the_identity_of_sync(move, closed):
 def test_a_denied_write_is_reported_and_repeated_and_holds_up_no_removal(move):
     move.register()
     process = move.sync(SYNC, "--protect")
-    move.weight(5)
+    move.weight(100)
     move.expect(ONE)
     move.zk.set_acls(WEB, [make_acl("world", "anyone", read=True, delete=True, admin=True)])
     move.pods(2)

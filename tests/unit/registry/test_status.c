@@ -186,6 +186,27 @@ static void test_labels_that_differ_in_case_are_two_rules(void **state)
     findings_done(&all);
 }
 
+static void test_a_leftover_is_at_its_host_and_port(void **state)
+{
+    static const struct {
+        const char *provider, *host;
+        bool is_left;
+    } cases[] = { { "10.0.0.1:80", "10.0.0.1", true },     { "10.0.0.1:80", "10.0.0.1:80", true },
+                  { "[fd00::1]:80", "fd00::1", true },     { "App7:80", "app7", true },
+                  { "10.0.0.1:80", "10.0.0.1:81", false }, { "10.0.0.11:80", "10.0.0.1", false } };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct finding f = { .code = FINDING_DUBBO_LEFTOVER, .rule = (char *)cases[i].provider };
+        struct host_set hosts = { 0 };
+
+        assert_true(host_set_parse(cases[i].host, &hosts));
+        assert_int_equal(finding_is_left_at(&f, &hosts), cases[i].is_left);
+        f.code = FINDING_DUBBO;
+        assert_false(finding_is_left_at(&f, &hosts));
+        host_set_done(&hosts);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +220,7 @@ int main(void)
         cmocka_unit_test(test_any_text_is_stored_as_one_short_line),
         cmocka_unit_test(test_a_finding_concerns_only_its_own_rule),
         cmocka_unit_test(test_labels_that_differ_in_case_are_two_rules),
+        cmocka_unit_test(test_a_leftover_is_at_its_host_and_port),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

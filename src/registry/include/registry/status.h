@@ -71,6 +71,8 @@ void findings_add(struct findings *all, enum finding_code code, const struct rul
     PRINTF_LIKE(4, 5);
 void findings_add_copy(struct findings *all, const struct finding *f);
 bool finding_concerns(const struct finding *f, const struct rule *rule);
+/* Is it a FINDING_DUBBO_LEFTOVER for a provider on one of these hosts? */
+bool finding_is_left_at(const struct finding *f, const struct host_set *hosts);
 void findings_done(struct findings *all);
 
 char *findings_encode(const struct findings *all);            /* owned; NULL: there are none */
