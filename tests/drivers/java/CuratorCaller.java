@@ -13,7 +13,7 @@ import org.apache.curator.x.discovery.ServiceInstance;
 import org.apache.curator.x.discovery.ServiceProvider;
 
 public class CuratorCaller {
-    static final int PAUSE_MS = 5, TIMEOUT_MS = 10000;
+    static final int PAUSE_MS = 20, TIMEOUT_MS = 10000;
 
     public static void main(String[] args) throws Exception {
         CuratorFramework client = CuratorFrameworkFactory.newClient(args[0], new ExponentialBackoffRetry(100, 5));
