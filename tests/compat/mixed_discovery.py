@@ -1,183 +1,348 @@
-"""Readers and sync of different versions share a registry. `make test-upgrade` runs it."""
+"""A rolling upgrade of service discovery from the last release loses no call and changes no share.
+
+That release's commands have set the rules, joins and drains, and its flags stay in place. `make test-upgrade` runs it.
+"""
+import collections
 import contextlib
 import json
+import re
+import shutil
+import signal
+import socket
+import threading
+import time
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
+import dns.message
+import dns.query
 import pytest
 
 from compat import freeze
-from harness import clients, manifests
-from harness.exposed import node, pod, service
-from harness.proxying import Backend, Proxy, connect, say_who
-from harness.quollproc import QuollProcess, dig, quoll
+from compat.frozen import LAST_RELEASE
+from harness import clients, netlab
+from harness.fleet import CLOSED, PEER, PROGRAM_IDENTITY, SYNC_IDENTITY, Fleet, close_services
+from harness.kube_api import PublishedCluster, write_kubeconfig
+from harness.kube_cluster import Cluster
+from harness.quollproc import QuollProcess, quoll
 from harness.quollsrv import QuollServer
-from harness.zkserver import eventually, free_port
+from harness.transcript import installed
+from harness.zkserver import WAIT_S, eventually, free_port
+
+REGISTRY = "/quoll/registry/default"
+SPRING = "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance"
+TTL_S, COUNTED_CALLS = 5, 1000
+H1, H2, H3, H4, H5 = MEMBER_HOSTS = [f"192.0.2.{n}" for n in range(1, 6)]
+S1, S2, S3, S4 = (f"192.0.2.{n}" for n in range(11, 15))
+POD1, POD2 = PODS = "192.0.2.21", "192.0.2.22"
+
+# The registered weights. Members serve web, and Spring Cloud has registered the other names.
+MEMBERS = {H1: None, H2: 300, H3: None, H4: None, H5: None}
+SPRING_NAMES = {"spring": {S1: None, S2: 3, S3: None, S4: None}, "moved": {S1: 1, S2: 1, S3: 1},
+                "plain": {S1: None, S2: None}}
+RULES = {"web": {"version=3": 50, H4: 0, "web.shop": 25}, "spring": {S1: 6, S4: 0}, "moved": {"moved.shop": 2, S2: 0},
+         "plain": {S2: 25}}
+DRAINS = {H5: 0, S3: 6}  # with the status, because Spring Cloud's own callers ignore a drain
+WEIGHTS = {"web": {H1: 100, H2: 300, H3: 50, POD1: 25, POD2: 25}, "spring": {S1: 6, S2: 3},
+           "moved": {S1: 1, POD1: 2, POD2: 2}, "plain": {S1: 100, S2: 25}}
 
 
-@pytest.fixture(name="server")
-def server_fixture(build_dir):
-    with QuollServer(build_dir) as server:
-        yield server
+def shares(weights):
+    total = sum(weights.values())
+    return {host: round(100 * weight / total, 1) for host, weight in weights.items() if weight}
 
 
-def test_readers_work_through_an_upgrade_and_a_downgrade_of_sync(build_dir, server, tmp_path):
-    """Version 0.2.0 is the last that stores no outside addresses."""
-    old, zk = freeze.built("f8c2b770") / "build", ("--zk", server.address)
-    old_port, new_port = free_port(), free_port()
-    path = manifests.write(tmp_path / "m.json", node("a", "192.0.2.1"), node("b", "192.0.2.2", ready=False),
-                           service("web", "ab", 30080), service("nat", "a", 30081, address="198.51.100.1"),
-                           service("host", "a", clusterIP="None"), pod("host-0", 81))
-
-    def answers(port):
-        return [dig(port, f"{name}.shop.svc.cluster.local") for name in ("web", "nat", "host")]
-
-    expected = {old: [["192.0.2.1"], ["192.0.2.1"], []], build_dir: [["192.0.2.1"], ["198.51.100.1"], ["192.0.2.1"]]}
-    with QuollProcess(old, "dns", *zk, f"--dns-listen=127.0.0.1:{old_port}") as old_dns, \
-            QuollProcess(build_dir, "dns", *zk, f"--dns-listen=127.0.0.1:{new_port}", "--outside") as new_dns:
-        for writer in old, build_dir, old:
-            with QuollProcess(writer, "sync", *zk, "--manifests", path, "--pods") as sync:
-                eventually(lambda: answers(new_port) == expected[writer], what=f"the registry of {writer}")
-                eventually(lambda: answers(old_port) == [["10.96.0.9"], ["10.96.0.9"], ["10.244.0.1"]])
-                printed = quoll(old, "resolve", "web.shop", "--outside", "-o", "plain", *zk).stdout
-                assert printed == "192.0.2.1:30080\nb:30080\n"
-                assert [dns.metric("quoll_table_bad_nodes_total") for dns in (old_dns, new_dns)] == [0, 0]
-                assert sync.end() == 0
+SHARES = {name: shares(weights) for name, weights in WEIGHTS.items()}
+HOSTS = {name: set(weights) for name, weights in WEIGHTS.items()}
 
 
-def test_sync_of_0_7_takes_over_from_one_without_a_cluster(build_dir, server, tmp_path, monkeypatch):
-    old, zk = freeze.built("1c93ab61") / "build", ("--zk", server.address)
-    sync = "sync", *zk, "--registrations", "curator"
-    path = manifests.write(tmp_path / "m.json", service("cart", "a"))
-    for name in "HOME", "KUBECONFIG", "KUBERNETES_SERVICE_HOST":
-        monkeypatch.delenv(name, raising=False)
+class Site(Fleet):
+    """Everything starts with the old release."""
 
-    def register(name):
-        quoll(old, "create", *zk, "-p", f"/services/{name}/a", '{"address":"10.1.0.1","port":80}')
-        eventually(lambda: quoll(old, "resolve", f"{name}.zookeeper", *zk, check=False).returncode == 0)
+    def __init__(self, new, address, folder, closed):
+        super().__init__(folder, {**installed(new, folder), "QUOLL_ZK": address}, WEIGHTS)
+        self.old_tree = freeze.built(LAST_RELEASE)
+        self.old, self.new, self.address, self.closed = self.old_tree / "build", new, address, closed
+        self.command_build = self.old
+        self.operator_env = {"QUOLL_ZK": address, **({"QUOLL_AUTH": SYNC_IDENTITY} if closed else {})}
+        self.source, self.target = Cluster(), PublishedCluster()
+        self.callback(self.source.stop)
+        self.callback(self.target.stop)
+        self.dns_ports, self.mapped_ports = [free_port(), free_port()], {name: free_port() for name in WEIGHTS}
+        self.proxy_http_port = free_port()
+        self.step, self.deviations = "the start", collections.defaultdict(list)
+        self.comparing = threading.Lock()
 
-    with QuollProcess(build_dir, *sync):
-        register("first")
-        for name in "second", "third":
-            with QuollProcess(old, *sync, "--manifests", path) as own:
-                eventually(lambda: "writing" in own.http("/readyz")[1])
-                assert own.end() == 0
-            register(name)
-            quoll(old, "resolve", "cart.shop", *zk)
+    def if_closed(self, *flags):
+        return flags if self.closed else ()
 
+    def run(self, *args):
+        return quoll(self.command_build, *args, env=self.operator_env, check=False)
 
-def test_readers_of_0_6_serve_weighted_instances_and_send_nothing_to_weight_0(build_dir, server):
-    """Not even if it is the last instance. Its open connections remain."""
-    old, zk = freeze.built("41407946") / "build", ("--zk", server.address, "--cluster", "zookeeper")
-    addresses, port, dns_port = ["127.0.0.2", "127.0.0.3", "127.0.0.4"], free_port(), free_port()
+    def expect(self, status, *args):
+        done = self.run(*args)
+        assert done.returncode == status, f"{args}: {done.stderr}"
 
-    def greet_and_echo(s):
-        say_who(s)
-        s.sendall(s.recv(10))
+    # ---- the processes ----
 
-    def register(*weights):
-        for address, weight in zip(addresses, weights):
-            data = {"address": address, "port": port, "metadata": {"weight": str(weight)}}
-            client.ensure_path(f"/services/web/{address}")
-            client.set(f"/services/web/{address}", json.dumps(data).encode())
+    def start_sync(self, build):
+        config = write_kubeconfig(self.folder / "source", self.source.url)
+        return self.enter_context(QuollProcess(build, "sync", "--kubeconfig", config, "--registrations=curator",
+                                               *self.if_closed("--protect"), env=self.operator_env))
 
-    def greeting():
-        with contextlib.suppress(ConnectionResetError), connect(proxy.port) as s:
-            return s.recv(20).decode()
+    def start_publish(self, build):
+        config = write_kubeconfig(self.folder / "target", self.target.url)
+        return self.enter_context(QuollProcess(build, "publish", "--kubeconfig", config, "--to=default",
+                                               *self.if_closed("--weights-from", REGISTRY), env=self.operator_env))
 
-    with contextlib.ExitStack() as stack:
-        client = clients.connect(server.address)
-        stack.callback(clients.close, client)
-        for address in addresses:
-            stack.callback(Backend(address, port, greet_and_echo).close)
-        register(100, 10, 0)
-        stack.enter_context(QuollProcess(build_dir, "sync", "--zk", server.address, "--from", "curator"))
-        dns = stack.enter_context(QuollProcess(old, "dns", *zk, f"--dns-listen=127.0.0.1:{dns_port}"))
-        proxy = stack.enter_context(Proxy(old, server.address, "0=web.zookeeper,wait=0s,gone=0s", args=zk[2:]))
-        proxy.knows(*addresses[:2])
-        eventually(lambda: dig(dns_port, "web.zookeeper.svc.cluster.local") == addresses[:2])
-        assert len(dig(dns_port, "web.zookeeper.svc.cluster.local", "SRV")) == 2
-        assert quoll(old, "resolve", "web.zookeeper", "-o", "plain", *zk).stdout.count("\n") == 2
-        assert {greeting() for _ in range(100)} == set(addresses[:2])
+    def start_dns(self, build, port):
+        return self.enter_context(QuollProcess(build, "dns", "--zk", self.address, f"--dns-listen=127.0.0.1:{port}"))
 
-        established = stack.enter_context(connect(proxy.port))
-        assert established.recv(20)
-        register(0, 0, 0)
-        proxy.knows()
-        assert not greeting() and "gone" not in {e["state"] for e in proxy.endpoints().values()}
-        established.sendall(b"still")
-        assert established.recv(20) == b"still" and dns.metric("quoll_table_bad_nodes_total") == 0
+    def start_member(self, build, host):
+        weight = [f"--weight={MEMBERS[host]}"] if MEMBERS[host] else []
+        check = f"curl -fs http://{host}:{self.ports['web']}/check"  # the old release does not wait for the port
+        self.programs[host] = [self.spawn(
+            host, build / "quoll", "member", "/services/web", "--address", host, "--port", self.ports["web"], *weight,
+            f"--label=version={host[-1]}", "--start-first", "--check", check,
+            *self.if_closed("--drains-from", REGISTRY), "--", *self.program("web", host),
+            env={"QUOLL_AUTH": PROGRAM_IDENTITY} if self.closed else None)]
 
+    def install_proxy(self, build):
+        """As a package manager replaces the file, which a hot restart then runs."""
+        shutil.copy(build / "quoll", self.folder / "quoll.new")
+        return (self.folder / "quoll.new").rename(self.folder / "quoll")
 
-def test_a_new_sync_shows_0_6_neither_a_registered_zone_nor_a_name_without_an_address(build_dir, server):
-    old, zk, printed = freeze.built("41407946") / "build", ("--zk", server.address), []
-    client = clients.connect(server.address)
-    for name, address in ("web", "10.0.0.1"), ("lost", "empty..label"):  # no name server is asked for that
-        data = {"address": address, "port": 80, "metadata": {"zone": "us east"}}
-        client.create(f"/services/{name}/a", json.dumps(data).encode(), makepath=True)
-    clients.close(client)
+    def register_spring_instances(self):
+        client = clients.connect(self.address, auth_data=[tuple(PROGRAM_IDENTITY.split(":", 1))])
+        self.callback(clients.close, client)
+        for name, instances in SPRING_NAMES.items():
+            client.ensure_path(f"/services/{name}")
+            for host, weight in instances.items():
+                self.spawn(host, *self.program(name, host))
+                instance = {"name": name, "id": host, "address": host, "port": self.ports[name],
+                            "serviceType": "DYNAMIC",
+                            "payload": {"@class": SPRING, "metadata": {"weight": str(weight)} if weight else {}}}
+                client.create(f"/services/{name}/{host}", json.dumps(instance).encode(), ephemeral=True,
+                              acl=CLOSED if self.closed else None)
 
-    def read(*command):
-        done = quoll(old, *command, *zk, "--cluster", "zookeeper", check=False)
-        return done.returncode, done.stdout
+    def run_pods(self, name):
+        ports = [{"name": "http", "port": self.ports[name]}]
+        self.source.put("services", {"metadata": {"name": name, "namespace": "shop"},
+                                     "spec": {"clusterIP": "None", "ports": ports}})
+        metadata = {"name": name, "namespace": "shop", "labels": {"kubernetes.io/service-name": name}}
+        self.source.put("endpointslices", {"metadata": metadata, "addressType": "IPv4", "ports": ports,
+                                           "endpoints": [{"addresses": [pod]} for pod in PODS]})
+        for pod in PODS:
+            self.spawn(pod, *self.program(name, pod))
 
-    for writer in old, build_dir:
-        with QuollProcess(writer, "sync", *zk, "--from", "curator") as sync:
-            eventually(lambda: "skipping registration /services/lost/a" in sync.log_tail(), 60, sync.log_tail)
-            eventually(lambda: sync.metric("quoll_sync_in_step") == 1, what=sync.log_tail)
-            printed.append([read("services"), read("resolve", "web.zookeeper"), read("resolve", "lost.zookeeper")])
+    def open(self):
+        if self.closed:
+            close_services(self.address, WEIGHTS)
+        self.register_spring_instances()
+        for name in "web", "moved":
+            self.run_pods(name)
+        self.syncs = [self.start_sync(self.old) for _ in range(2)]
+        for host in MEMBERS:
+            self.start_member(self.old, host)
+        eventually(lambda: len(self.run("resolve", "web.zookeeper", "-o", "plain").stdout.split()) == len(MEMBERS),
+                   what="all members")
+        for name, rules in RULES.items():
+            for target, weight in rules.items():
+                self.expect(0, "weight", f"{name}.zookeeper", target, weight)
+        for host, status in DRAINS.items():
+            self.expect(status, "drain", host)
+        self.publish = self.start_publish(self.old)
+        self.start_readers()
+        self.settle()
+
+    def start_readers(self):
+        self.name_servers = [self.start_dns(self.old, port) for port in self.dns_ports]
+        self.call_by_dns(*self.dns_ports)
+        maps = (f"--map=127.0.0.1:{port}={name}.zookeeper" for name, port in self.mapped_ports.items())
+        self.proxy = self.spawn("proxy", self.install_proxy(self.old), "proxy", *maps,
+                                f"--http-listen=127.0.0.1:{self.proxy_http_port}")
+        eventually(lambda: self.proxy_hosts() == HOSTS, what=lambda: str(self.proxy_hosts()))
+        self.start_caller("mapped", *PEER, "mapped", *self.mapped_ports.values())
+        self.render_args = self.call_through_nginx(self.old_tree, self.old)
+        self.render = self.spawn("render", self.old / "quoll", *self.render_args)
+
+    # ---- the shares, in percent by name and host ----
+
+    def dns_shares(self, port):
+        found = {}
+        for name in WEIGHTS:
+            query = dns.message.make_query(f"_main._tcp.{name}.zookeeper.svc.cluster.local", "SRV", payload=4096)
+            response = dns.query.udp(query, "127.0.0.1", WAIT_S, port)
+            addresses = {records.name: records[0].address for records in response.additional}
+            found[name] = shares({addresses[srv.target]: srv.weight for records in response.answer for srv in records})
+        return found
+
+    def proxy_hosts(self):
+        """The proxy shows no weights, so check_mapped_shares counts its calls."""
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.proxy_http_port}/proxy", timeout=WAIT_S) as response:
+            maps = json.load(response)["maps"]
+        return {name: {e["address"] for e in mapping["endpoints"] if e["state"] == "used"}
+                for name, mapping in zip(WEIGHTS, maps)}
+
+    def template_shares(self):
+        upstreams = re.findall(r"upstream (\w+) \{(.*?)\}", self.rendered.read_text(), re.S)
+        server = re.compile(r"server (\S+):\d+ weight=(\d+)")
+        return {name: shares({host: int(weight) for host, weight in server.findall(body)}) for name, body in upstreams}
+
+    def published_hosts(self):
+        """Kubernetes has no weights."""
+        found = collections.defaultdict(set)
+        for made in list(self.target.objects["endpointslices"].values()):
+            name = made["metadata"]["labels"]["kubernetes.io/service-name"]
+            found[name] |= {e["addresses"][0] for e in made["endpoints"] if e["conditions"]["ready"]}
+        return dict(found)
+
+    def differences(self):
+        views = [("template", self.template_shares(), SHARES), ("proxy", self.proxy_hosts(), HOSTS),
+                 ("publish", self.published_hosts(), HOSTS),
+                 *(("dns", self.dns_shares(port), SHARES) for port in self.dns_ports)]
+        return [(reader, name, found.get(name)) for reader, found, wanted in views for name in wanted
+                if found.get(name) != wanted[name]]
+
+    def check_mapped_shares(self):
+        """The proxy draws at random. The tolerance is over four standard deviations."""
+        since = time.monotonic()
+        for port in self.mapped_ports.values():
+            for _ in range(COUNTED_CALLS):
+                with socket.create_connection(("127.0.0.1", port), WAIT_S) as connection:
+                    connection.sendall(b"GET /counted HTTP/1.0\r\n\r\n")
+                    assert connection.recv(100)
+        counted = [call for call in self.calls() if call.time > since and call.caller == "counted"]
+        for name, port in self.ports.items():
+            found = shares(collections.Counter(call.host for call in counted if call.port == port))
+            assert found == pytest.approx(SHARES[name], abs=7), name
+
+    @contextlib.contextmanager
+    def comparing_shares(self):
+        """Records even a brief deviation, except while a step holds `comparing`."""
+        ended = threading.Event()
+
+        def compare():
+            while not ended.wait(0.05):
+                with self.comparing:
+                    for difference in self.differences():
+                        if difference not in self.deviations[self.step]:
+                            self.deviations[self.step].append(difference)
+
+        with ThreadPoolExecutor(1) as pool:
+            comparison = pool.submit(compare)
+            try:
+                yield
+            finally:
+                ended.set()
+            comparison.result()
+
+    def instances(self):
+        return {(host, self.ports[name]) for name, hosts in HOSTS.items() for host in hosts}
+
+    def settle(self):
+        eventually(lambda: not self.differences(), what=lambda: f"after {self.step}: {self.differences()}")
+        self.await_calls(self.instances(), time.monotonic())
+
+    # ---- the steps ----
+
+    def replace_syncs(self, build, leader_first):
+        """The order decides which release leads beside a standby of the other one."""
+        for sync in sorted(self.syncs, key=lambda sync: sync.metric("quoll_sync_leading"), reverse=leader_first):
+            self.step = "a new sync" if build == self.new else "an old sync"
             assert sync.end() == 0
-    assert printed[0] == printed[1] and [status for status, _ in printed[1]] == [0, 0, 4]
+            self.syncs.remove(sync)
+            self.syncs.append(self.start_sync(build))
+            eventually(lambda: any(s.metric("quoll_sync_leading") and s.metric("quoll_sync_in_step")
+                                   for s in self.syncs))
+            self.settle()
+        self.command_build = build
+
+    def upgrade_syncs(self):
+        self.replace_syncs(self.new, leader_first=True)
+
+    def upgrade_publish(self):
+        self.step = "publish"
+        assert self.publish.end() == 0
+        self.publish = self.start_publish(self.new)
+        self.settle()
+
+    def upgrade_readers(self):
+        self.step = "the readers"
+        for server, port in zip(self.name_servers, self.dns_ports):
+            with self.comparing:
+                assert server.end() == 0
+                self.start_dns(self.new, port)
+        self.install_proxy(self.new)
+        with self.comparing:
+            self.proxy.send_signal(signal.SIGUSR2)
+            assert self.proxy.wait(WAIT_S) == 0
+        self.render.terminate()
+        self.render.wait(WAIT_S)
+        self.render = self.spawn("render", self.new / "quoll", *self.render_args)
+        self.settle()
+
+    def restart_member(self, host):
+        """By the deployment script of the command's release."""
+        is_old = self.command_build == self.old
+        self.expect(0, "drain", host)
+        time.sleep(TTL_S if is_old else 0)
+        self.stop(host)
+        self.start_member(self.new, host)
+        if is_old:
+            eventually(lambda: socket.create_connection((host, self.ports["web"])).close() is None, what="the program")
+        if host not in DRAINS:
+            self.expect(0, "drain", host, "--undo")
+
+    def upgrade_members(self):
+        for host in MEMBERS:
+            self.step = f"the member on {host}"
+            with self.comparing:
+                self.restart_member(host)
+                self.settle()
+
+    def set_rules_again(self):
+        """With the same shares, but in the new release's records and on its scale."""
+        self.step = "the new rules"
+        for name, target, weight in ("web", "version=3", 50), ("spring", S1, 600), ("moved", "moved.shop", 200):
+            done = self.run("weight", f"{name}.zookeeper", target, weight)
+            assert done.returncode in (0, 6), done.stderr
+        self.settle()
+
+    def check(self):
+        self.check_mapped_shares()
+        print(f"after {self.step}: {self.summary()}")
+        assert not self.lost()
+        assert not self.deviations
+        assert {(call.host, call.port) for call in self.calls()} == self.instances()
 
 
-def test_outside_readers_of_0_3_and_of_this_build_work_with_either_sync(build_dir, server, tmp_path):
-    """This build also stores which nodes to avoid, and that an annotation is invalid."""
-    old, zk = freeze.built("8592b16b") / "build", ("--zk", server.address)
-    path = manifests.write(tmp_path / "m.json", node("a", "192.0.2.1", "203.0.113.1"), node("b", "192.0.2.2"),
-                           service("web", "ab", 30080), service("typo", "a", 30081, address="nodeport"))
-
-    def resolved(reader):
-        return [quoll(reader, "resolve", f"_http._tcp.{name}.shop", "--outside", "-o", "plain", *zk).stdout.split()
-                for name in ("web", "typo")]
-
-    mixed = [["203.0.113.1:30080", "192.0.2.2:30080"], ["203.0.113.1:30081"]]
-    for writer, expected in (old, mixed), (build_dir, [mixed[0][:1], mixed[1]]), (old, mixed):
-        with QuollProcess(writer, "sync", *zk, "--manifests", path, "--node-address=external") as sync:
-            eventually(lambda: resolved(build_dir) == expected, what=f"the registry of {writer}")
-            assert resolved(old) == mixed
-            assert sync.end() == 0
+@pytest.fixture(autouse=True)
+def own_network():
+    """The hosts need other addresses than loopback ones, which quoll publish skips."""
+    if reason := netlab.missing():
+        pytest.skip(reason)
+    with contextlib.closing(netlab.Lab()) as lab:
+        host = lab.host("site")
+        host.run("ip", "address", "add", "192.0.2.0/24", "dev", "lo")
+        with host.inside():
+            yield
 
 
-@pytest.mark.parametrize("old_writes", (True, False))
-def test_readers_of_0_4_and_of_this_build_follow_the_other_sync(build_dir, server, tmp_path, old_writes):
-    old, zk, port = freeze.built("af8f67a5") / "build", ("--zk", server.address), free_port()
-    writer, reader = (old, build_dir) if old_writes else (build_dir, old)
-    path = manifests.write(tmp_path / "m.json", pod("host-0", 81))
-    dns = (f"--dns-listen=127.0.0.1:{port}", "--namespace=shop", "--pods=verified")
-    with QuollProcess(reader, "dns", *zk, *dns), Proxy(reader, server.address, "0=web.shop") as proxy, \
-            QuollProcess(writer, "sync", *zk, "--manifests", path, "--pods"):
-        for address in "127.0.0.2", "127.0.0.3":
-            manifests.write(path, manifests.service("web", [address]), pod("host-0", 81))
-            eventually(lambda: dig(port, "web.shop.svc.cluster.local") == [address])
-            proxy.knows(address)
-            assert quoll(reader, "resolve", "web.shop", "-o", "plain", *zk).stdout == f"{address}:8080\n"
+@pytest.mark.parametrize("services", ("open", "closed"))
+@pytest.mark.parametrize("first", ("syncs", "members"))
+def test_an_upgrade_and_a_rollback_of_sync_lose_no_call_and_change_no_share(build_dir, tmp_path, first, services):
+    with QuollServer(build_dir) as server, Site(build_dir, server.address, tmp_path, services == "closed") as site:
+        site.open()
+        steps = [site.upgrade_syncs, site.upgrade_publish, site.upgrade_readers, site.upgrade_members]
+        began = time.monotonic()
+        with site.comparing_shares():
+            for step in steps if first == "syncs" else reversed(steps):
+                step()
+        print(f"upgrade of {time.monotonic() - began:.0f} s")
+        site.check()
 
-
-@pytest.mark.parametrize("release", ("f8c2b770", "4d1cf76e"))
-def test_earlier_readers_ignore_fqdn_slices_and_an_earlier_sync_removes_them(build_dir, server, tmp_path, release):
-    old, zk = freeze.built(release) / "build", ("--zk", server.address)
-    old_port, new_port, host = free_port(), free_port(), {"addresses": ["db.example.com"]}
-    path = manifests.write(tmp_path / "m.json", manifests.service("db"), manifests.fqdn_slice("db", host),
-                           manifests.service("mixed", ["10.1.1.1"]), manifests.fqdn_slice("mixed", host))
-
-    def answers(port):
-        return [dig(port, f"{name}.shop.svc.cluster.local") for name in ("db", "mixed")]
-
-    with QuollProcess(old, "dns", *zk, f"--dns-listen=127.0.0.1:{old_port}") as old_dns, \
-            QuollProcess(build_dir, "dns", *zk, f"--dns-listen=127.0.0.1:{new_port}"):
-        for writer, cname in (build_dir, ["db.example.com."]), (old, []):
-            with QuollProcess(writer, "sync", *zk, "--manifests", path) as sync:
-                eventually(lambda: answers(new_port) == [cname, ["10.1.1.1"]], what=f"the registry of {writer}")
-                eventually(lambda: answers(old_port) == [[], ["10.1.1.1"]])
-                for reader in old, build_dir:
-                    assert quoll(reader, "resolve", "mixed.shop", "-o", "plain", *zk).stdout == "10.1.1.1:8080\n"
-                assert old_dns.metric("quoll_table_bad_nodes_total") == 0
-                assert sync.end() == 0
+        with site.comparing_shares():
+            site.set_rules_again()
+            site.replace_syncs(site.old, leader_first=False)
+        site.check()
