@@ -34,6 +34,7 @@ struct service_cluster {
     quoll_cache *leader_cache;
     bool had_leader; /* a sync has written the registry, so it is not maintained by hand */
     bool was_usable; /* its progress has been better than REGISTRY_INCOMPLETE */
+    bool had_znodes; /* of the Service */
     enum registry_progress progress;
     struct strmap removed; /* the table's paths of znodes that are gone, until service_apply_removals */
 };
@@ -184,18 +185,28 @@ static void service_apply_removals(struct service_cluster *c)
     c->removed = (struct strmap){ 0 };
 }
 
+/* Any cluster may have the Service. But a list must not outlive it because of a cluster that has never shown it. */
+static bool service_trusts_absence(const quoll_service *s)
+{
+    for (const struct service_cluster *c = s->clusters; c < s->clusters + s->cluster_count; c++) {
+        bool is_hidden = s->cluster_count > 1 && cache_is_refused(c->caches[0], c->roots[0]);
+
+        if ((c->had_znodes || !s->has_list) && (c->progress != REGISTRY_COMPLETE || is_hidden))
+            return false;
+    }
+    return true;
+}
+
 static bool service_trusts(const quoll_service *s, const struct quoll_result *res)
 {
-    enum registry_progress best = REGISTRY_INCOMPLETE, worst = REGISTRY_COMPLETE;
+    enum registry_progress best = REGISTRY_INCOMPLETE;
 
-    for (const struct service_cluster *c = s->clusters; c < s->clusters + s->cluster_count; c++) {
+    for (const struct service_cluster *c = s->clusters; c < s->clusters + s->cluster_count; c++)
         best = MAX(best, c->progress);
-        worst = MIN(worst, c->progress);
-    }
     if (res->err == QUOLL_NO_AUTH)
         return true;
-    if (res->err != 0) /* any cluster may have the Service */
-        return worst == REGISTRY_COMPLETE && (s->cluster_count == 1 || service_refusals(s, 0) == 0);
+    if (res->err != 0)
+        return service_trusts_absence(s);
     if (res->address_count == 0)
         return best == REGISTRY_COMPLETE;
     return best != REGISTRY_INCOMPLETE || !s->has_list;
@@ -338,6 +349,7 @@ static void service_on_znode(quoll_cache *cache, enum quoll_cache_change change,
     if (change == QUOLL_CACHE_REMOVED) {
         strmap_set_s(&c->removed, path, c);
     } else {
+        c->had_znodes = true;
         strmap_del_s(&c->removed, path);
         table_put(s->table, path, node->data, node->data_len, clock_wall_ms());
     }

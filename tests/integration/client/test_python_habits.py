@@ -127,6 +127,28 @@ def test_a_cluster_that_loses_its_registry_keeps_its_endpoints_while_the_other_i
         assert [address.host for address in next(service)] == ["10.0.0.3"]
 
 
+@pytest.mark.parametrize("other", ["missing", "closed"])
+def test_a_deleted_service_loses_its_addresses_beside_a_cluster_that_never_showed_it(quoll, zk, other):
+    east = Registry(zk, f"/quoll/{other}-beside/east")
+    east.fill(1)
+    if other == "closed":
+        west = Registry(zk, f"/quoll/{other}-beside/west")
+        west.fill(2)
+        zk.set_acls(f"{west.path}/shop/web", [make_digest_acl("owner", "a", all=True)])
+    picker = quoll.Picker("web.shop", registry=f"{east.path},west")
+
+    def picked():
+        with contextlib.suppress(quoll.Error):
+            return picker.pick().host
+
+    assert picked() == "10.0.0.1"
+    both = zk.transaction()
+    both.delete(f"{east.path}/shop/web/a")
+    both.delete(f"{east.path}/shop/web")
+    both.commit()
+    eventually(lambda: picked() is None)
+
+
 def test_an_error_names_its_cause_and_survives_pickling(quoll):
     def failure():  # a busy machine may not get to a connection attempt in time
         with pytest.raises(quoll.Timeout) as raised:
