@@ -158,7 +158,7 @@ static void guard_on_instances(quoll_client *c, const struct quoll_result *res, 
         guard_end(check, 0, true);
 }
 
-static void guard_on_restrictions(void *data)
+static void providers_on_restrictions(void *data)
 {
     const int32_t needed = QUOLL_PERM_READ | ACL_REGISTER;
     struct guard_check *check = data;
@@ -184,7 +184,7 @@ static void guard_continue(struct guard_check *check)
     strs_add(&check->paths, check->ancestor);
     restriction_lookup_done(&check->restrictions);
     check->restrictions = (struct restriction_lookup){ 0 };
-    restriction_lookup_start(&check->restrictions, check->d->client, &check->paths, guard_on_restrictions, check);
+    restriction_lookup_start(&check->restrictions, check->d->client, &check->paths, providers_on_restrictions, check);
 }
 
 static void guard_start(struct dubbo_providers *d, const char *application)

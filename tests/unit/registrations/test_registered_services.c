@@ -221,7 +221,7 @@ static void test_only_the_instance_in_doubt_keeps_its_endpoint(void **state)
 }
 
 /* Leaves a stopped sync, and the slice of /services/web/a as it was when its host name had the address 10.0.0.1. */
-static const char *begin_with_host_name(void)
+static const char *begin_with_stored_host(const char *host)
 {
     begin_sync("curator");
     fake_zk_put("/services/web/a", PLAIN(1, ""));
@@ -230,11 +230,29 @@ static const char *begin_with_host_name(void)
     fake_zk_put("/services/web/b", PLAIN(2, ""));
     assert_string_equal(listed("web"), "1 2");
     stop_sync();
-    char *named = x_asprintf("%.*s\"host\":\"silent.invalid\",%s", (int)(znode - data), data, znode);
+    char *named = x_asprintf("%.*s\"host\":\"%s\",%s", (int)(znode - data), data, host, znode);
     fake_zk_put(path, named);
     fake_zk_put("/services/web/a", UNRESOLVED);
     free(named);
     return path;
+}
+
+static const char *begin_with_host_name(void)
+{
+    return begin_with_stored_host(SILENT_HOST);
+}
+
+static void test_an_instance_with_a_new_znode_keeps_its_endpoint_during_the_first_lookup(void **state)
+{
+    (void)begin_with_stored_host(PENDING_HOST);
+    fake_zk_remove("/services/web/a");
+    fake_zk_put("/services/web/again", "{\"address\":\"" PENDING_HOST "\",\"port\":80}");
+    start_sync("curator");
+    fake_time_pass(ROSTER_SETTLE_MS);
+    assert_string_equal(listed("web"), "1 2");
+    fake_zk_remove("/services/web/again");
+    assert_string_equal(listed("web"), "2");
+    end_sync();
 }
 
 static void test_an_instance_with_a_new_znode_keeps_its_endpoint_during_a_dns_outage(void **state)
@@ -598,6 +616,7 @@ int main(void)
         cmocka_unit_test(test_dubbo_spreads_calls_evenly_if_all_weights_are_zero),
         cmocka_unit_test(test_only_zone_version_and_znode_are_copied),
         cmocka_unit_test(test_only_the_instance_in_doubt_keeps_its_endpoint),
+        cmocka_unit_test(test_an_instance_with_a_new_znode_keeps_its_endpoint_during_the_first_lookup),
         cmocka_unit_test(test_an_instance_with_a_new_znode_keeps_its_endpoint_during_a_dns_outage),
         cmocka_unit_test(test_only_an_ephemeral_registration_outlasts_the_expiry_of_its_host_name),
         cmocka_unit_test(test_a_standby_keeps_an_endpoint_that_only_the_last_leader_could_resolve),
