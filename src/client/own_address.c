@@ -130,7 +130,7 @@ static void own_address_add_members(struct own_address *a, const char *membershi
 {
     char **lines = str_split(membership, "\n", NULL), host[256];
 
-    for (size_t i = 0; lines[i] && i < CONNSTR_SERVERS_MAX; i++)
+    for (size_t i = 0; i < CONNSTR_SERVERS_MAX && lines[i]; i++)
         if (sscanf(lines[i], "server.%*[0-9]=[%255[^]]", host) == 1 ||
             sscanf(lines[i], "server.%*[0-9]=%255[^:]", host) == 1)
             own_address_add_route(a, host, true);

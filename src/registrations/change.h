@@ -6,7 +6,8 @@
  *                ready instance, cannot take the last one together.
  *             3. The effect is complete if each sync has written the change and reports no obstacle, and still does once
  *                the readers' caches have expired.
- *             4. Repeating a change is harmless, and checks its effect again.
+ *             4. Repeating a change is harmless, and checks its effect again. Only the first undo of a drain knows
+ *                which programs have to return.
  * Errors      Negative ZooKeeper codes with the path in `err`, or an enum weights_refusal. */
 #ifndef REGISTRATIONS_CHANGE_H
 #define REGISTRATIONS_CHANGE_H
