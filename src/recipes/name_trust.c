@@ -422,7 +422,8 @@ const char *trust_obstacle(enum trust_verdict verdict)
     case TRUST_NOT_VOUCHED:
         return "their tree does not vouch for that registry; run the command that quoll sync logs after 'cannot name the registry'";
     case TRUST_OPEN_TREE:
-        return "clients that may not change them may write the root of their tree; give the root no other writers";
+        return "clients that may not change them may write the root of their tree; give the root and the name one closed ACL, "
+               "which includes sync";
     case TRUST_OPEN_REGISTRY:
         return "anybody may write that registry; give quoll sync an identity";
     case TRUST_FOLLOW:

@@ -260,7 +260,7 @@ static void registrant_note_ignored(struct registrant *r, const struct rule_reco
 
     if (obstacle && !r->told_ignored)
         registrant_log(r, LOG_WARN,
-                       x_asprintf("ignoring %s: %s does not follow %s (%s): an ACL protects the registration, and %s",
+                       x_asprintf("ignoring %s: %s does not follow %s (%s): an ACL protects the registrations, and %s",
                                   found->kind == OWN_DRAINS ? "drain" : "rule", r->opt.node, found->path,
                                   found->rule.text, obstacle));
     r->told_ignored = obstacle != NULL;

@@ -128,7 +128,7 @@ static bool drains_may_mean_id(struct change *c, const struct host_set *stored)
 
 static int drains_refuse_unmatched(const struct drain_run *d, bool is_resolved)
 {
-    const char *remedy = "give a host as 'quoll resolve NAME --all -o wide' shows it, and check that quoll sync runs "
+    const char *remedy = "give a host as 'quoll resolve NAME --all' shows it, and check that quoll sync runs "
                          "with --registrations";
     int err = change_refuse_if_hidden(&d->change);
 

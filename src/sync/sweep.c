@@ -255,7 +255,8 @@ static void sweep_closed(struct sweep_item *it, int32_t children)
 {
     bool planned_away =
         it->sweep->s->exclusive && it->depth == 3 && it->parent_ours && children == 0; /* see plan_world.exclusive */
-    bool is_rule = !it->differs && it->depth > 0 && sweep_in_registry(it) &&
+    /* Rules that others could write are reported name by name, because removing their parent would delete all rules. */
+    bool is_rule = (!it->differs || it->depth == 1) && it->depth > 0 && sweep_in_registry(it) &&
                    path_is_within(it->path + strlen(it->sweep->s->base) + 1, SYNC_WEIGHTS);
     bool is_status = it->depth > 0 && sweep_in_registry(it) && /* sync corrects it */
                      path_is_within(it->path + strlen(it->sweep->s->base) + 1, REGISTRY_STATUS);

@@ -23,7 +23,7 @@ int operator_check_output(const char *format, struct failure *err)
 
 const struct flag change_options[] = {
     { "cache-wait", 0, FLAG_TIME, "TIME",
-      "further wait for callers' caches to expire, such as 36s for Spring Cloud (default: 6s, for Quoll's readers)",
+      "further wait for callers' caches to expire, such as 41s for Spring Cloud (default: 6s, for Quoll's readers)",
       &cache_ms, 0, INT32_MAX },
     { 0 },
 };

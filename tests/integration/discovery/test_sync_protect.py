@@ -125,6 +125,16 @@ def test_closing_the_parent_shuts_out_neither_sync_nor_readers(anywhere):
         assert listed.stdout.split() == ["db.shop", "web.shop"]
 
 
+def test_conversion_reports_the_rules_of_a_name_but_not_the_parent_of_all_rules(anywhere):
+    r, rules = anywhere, anywhere.base + "/.weights"
+    with r.sync(auth=None) as old:
+        assert old.end() == 0
+    r.zk.create(f"{rules}/web", b'{"schema":1,"rules":[]}', makepath=True)
+    with r.sync() as sync:
+        eventually(lambda: f"foreign znode in the registry: {rules}/web " in sync.log_tail(100), what=sync.log_tail)
+        assert f"foreign znode in the registry: {rules} " not in sync.log_tail(100)
+
+
 def test_conversion_repairs_or_reports_what_was_planted(anywhere):
     r, zk, shop = anywhere, anywhere.zk, anywhere.base + "/shop"
     r.add("db")
