@@ -2,7 +2,7 @@
 #include "daemon_internal.h"
 
 #include "sync/dubbo_url.h"
-#include "sync/inherit_path.h"
+#include "znodes/inherit_path.h"
 
 static void on_client_state(quoll_client *c, enum quoll_state state, void *data)
 {

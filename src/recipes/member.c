@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "client/inside.h"
+#include "znodes/inherit_path.h"
 
 enum { PAUSE_MS = 1000 }; /* before something that failed is tried again */
 
@@ -12,7 +13,11 @@ struct member {
     quoll_client *client;
     member_news_fn on_news;
     void *data;
-    char *node; /* its path */
+    char *node;                /* its path */
+    char *group;               /* the parent's */
+    struct acl_list group_acl; /* at the last look; empty: it may not be read */
+    int group_err;
+    bool anonymous; /* the server has just refused the scheme "auth" */
     uint8_t *value;
     size_t len;
     member_value_fn generate; /* may be NULL */
@@ -70,30 +75,37 @@ static void member_on_changed(quoll_client *c, const struct quoll_result *res, v
                  "cannot register yet: ZooKeeper refuses %s, probably at its data limit. See the server's log",
                  m->node);
     m->refused = res->err == QUOLL_SYSTEM_ERROR;
-    if (res->err == 0 || res->err == QUOLL_NO_NODE || res->err == QUOLL_NODE_EXISTS)
+    m->anonymous = res->err == QUOLL_INVALID_ACL && !m->anonymous;
+    if (res->err == 0 || res->err == QUOLL_NO_NODE || res->err == QUOLL_NODE_EXISTS || m->anonymous)
         member_look(m);
     else
         member_failed(m, res->err);
 }
 
-static void member_on_created(quoll_client *c, const struct quoll_result *res, void *data)
+/* A leftover is replaced in one transaction. */
+static int member_create(struct member *m, bool replaces)
 {
-    struct member *m = data;
-    char *group = x_strndup(m->node, (size_t)MAX(strrchr(m->node, '/') - m->node, 1));
+    const struct inherit_input in = { .kind = INHERIT_SHARED, .parent = &m->group_acl, .anonymous = m->anonymous };
+    struct acl_list acl = { 0 };
 
-    if (res->err != QUOLL_NO_NODE || quoll_ensure_path(c, group, member_on_changed, m) != 0)
-        member_on_changed(c, res, data);
-    free(group);
-}
-
-static int member_replace(struct member *m)
-{
+    /* An anonymous client cannot keep a znode to itself. It can only succeed in an unreadable group that is open. */
+    if (!m->anonymous || m->group_acl.len > 0)
+        inherit_acl(&in, &acl);
     const struct quoll_op ops[] = {
         { .type = QUOLL_OP_DELETE, .path = m->node, .version = -1 },
-        { .type = QUOLL_OP_CREATE, .path = m->node, .value = m->value, .len = m->len, .mode = QUOLL_EPHEMERAL },
+        { .type = QUOLL_OP_CREATE,
+          .path = m->node,
+          .value = m->value,
+          .len = m->len,
+          .acls = acl.items,
+          .acl_count = acl.len,
+          .mode = QUOLL_EPHEMERAL },
     };
-
-    return quoll_multi(m->client, ops, ARRAY_LEN(ops), member_on_changed, m);
+    int err = replaces ? quoll_multi(m->client, ops, ARRAY_LEN(ops), member_on_changed, m)
+                       : quoll_create(m->client, m->node, m->value, m->len, acl.items, acl.len, QUOLL_EPHEMERAL, 0,
+                                      member_on_changed, m);
+    acl_list_done(&acl);
+    return err;
 }
 
 static int member_change(struct member *m, bool there, bool left_over)
@@ -102,11 +114,11 @@ static int member_change(struct member *m, bool there, bool left_over)
     if (m->away)
         return quoll_delete(m->client, m->node, -1, member_on_changed, m);
     m->written = true;
-    if (left_over)
-        return member_replace(m);
-    if (there)
+    if (there && !left_over)
         return quoll_set(m->client, m->node, m->value, m->len, -1, member_on_changed, m);
-    return quoll_create(m->client, m->node, m->value, m->len, NULL, 0, QUOLL_EPHEMERAL, 0, member_on_created, m);
+    if (m->group_err == QUOLL_NO_NODE)
+        return inherit_ensure_path(m->client, m->group, member_on_changed, m);
+    return m->group_err != 0 ? m->group_err : member_create(m, left_over);
 }
 
 /* ---- looking ---- */
@@ -117,6 +129,8 @@ static void member_free(struct member *m)
     void *data = m->data;
 
     free(m->node);
+    free(m->group);
+    acl_list_done(&m->group_acl);
     free(m->value);
     free(m);
     on_news(MEMBER_ENDED, 0, data);
@@ -181,6 +195,16 @@ static void member_on_seen(quoll_client *c, const struct quoll_result *res, void
     }
 }
 
+static void member_on_group_acl(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    struct member *m = data;
+
+    m->group_err = res->err == QUOLL_NO_AUTH ? 0 : res->err;
+    acl_list_done(&m->group_acl);
+    acl_list_append(&m->group_acl, res->acls, res->err == 0 ? res->acl_count : 0);
+}
+
+/* No watch reports the change of an ACL, so the group's is read at each look that may lead to a new znode. */
 static void member_look(struct member *m)
 {
     m->listener.wake_ms = 0;
@@ -188,7 +212,9 @@ static void member_look(struct member *m)
     if (m->asks)
         return;
     m->asks = true;
-    int err = quoll_exists(m->client, m->node, member_on_event, m, member_on_seen, m);
+    int err = m->away ? 0 : quoll_get_acl(m->client, m->group, member_on_group_acl, m);
+    if (err == 0)
+        err = quoll_exists(m->client, m->node, member_on_event, m, member_on_seen, m);
     if (err != 0)
         member_failed(m, err);
 }
@@ -219,6 +245,7 @@ struct member *member_open(quoll_client *c, const char *node, const void *value,
     struct member *m = x_calloc(1, sizeof(*m));
 
     *m = (struct member){ .client = c, .on_news = on_news, .data = data, .node = x_strdup(node) };
+    m->group = x_strndup(node, (size_t)MAX(strrchr(node, '/') - node, 1));
     m->listener = (struct state_listener){ .fn = member_on_state, .gone = member_on_gone, .wake = member_on_wake };
     client_listen(c, &m->listener);
     member_set(m, value, len);

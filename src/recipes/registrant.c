@@ -430,7 +430,7 @@ static struct name_trust *registrant_new_trust(struct registrant *r)
 
     VEC_PUSH(&parents, x_strndup(r->opt.node, (size_t)MAX(strrchr(r->opt.node, '/') - r->opt.node, 1)));
     struct name_trust *trust = name_trust_new(&(struct name_trust_options){ .parents = &parents,
-                                                                            .creates_open = true,
+
                                                                             .on_read = registrant_on_trust,
                                                                             .on_change = registrant_on_trust_change,
                                                                             .data = r });

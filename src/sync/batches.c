@@ -9,7 +9,7 @@
 #include "node_addresses.h"
 #include "sweep.h"
 #include "tree_naming.h"
-#include "sync/inherit_path.h"
+#include "znodes/inherit_path.h"
 
 /* ---- the trees as they are ---- */
 

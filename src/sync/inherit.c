@@ -57,40 +57,12 @@ static bool step_inherits(const struct inherited_multi *m, size_t i)
 
 /* ---- writing ---- */
 
-static bool acl_has_creator(const struct acl_list *acl)
-{
-    int32_t perms = 0;
-
-    for (size_t i = 0; i < acl->len; i++)
-        perms |= acl->items[i].perms;
-    return (perms & QUOLL_PERM_CREATE) != 0;
-}
-
 static bool acl_is_world_readable(const struct acl_list *acl)
 {
     return acl->len > 0 && (acl_list_public_perms(acl->items, acl->len) & QUOLL_PERM_READ);
 }
 
-/* Each warning in this file is logged once in the life of the process: it would apply to every znode of a tree. */
-int inherit_choose(const char *path, const struct inherit_input *in, struct acl_list *ret)
-{
-    static bool told;
-    struct buf parent = parent_path_of(path);
-    bool complete = inherit_acl(in, ret);
-
-    if (in->anonymous && !acl_has_creator(ret))
-        return QUOLL_NO_AUTH; /* the parent's users are hidden: nobody could ever use or repair this znode */
-    if (!complete && !told) {
-        told = true;
-        log_warn(
-            "sync",
-            "cannot copy the whole ACL of %.*s: the server hides other users' entries, so they cannot write in "
-            "new znodes below it, and everybody can read these. Grant this identity the admin permission (a) there",
-            (int)parent.n, (const char *)parent.p);
-    }
-    return 0;
-}
-
+/* Each warning is logged once in the life of the process: it would apply to every znode of a tree. */
 static void warn_about_readers(const struct quoll_op *op, const struct inherit_step *step,
                                const struct acl_list *parent_acl, const struct acl_list *acl)
 {

@@ -5,7 +5,7 @@
 #ifndef SYNC_INHERIT_H
 #define SYNC_INHERIT_H
 
-#include "inherit_acl.h"
+#include "znodes/inherit_path.h"
 
 /* For one step of a multi; { 0 } leaves the step as it is. */
 struct inherit_step {
@@ -20,8 +20,5 @@ struct inherit_step {
 /* quoll_multi, with one inherit_step for each op. The ACL of an op is the preferred one. Everything is copied. */
 int inherit_multi(quoll_client *c, const struct quoll_op *ops, const struct inherit_step *steps, size_t count,
                   quoll_done_fn done, void *data);
-/* inherit_acl for the znode at this path, with a warning if entries are hidden. QUOLL_NO_AUTH: nobody could write in
- * such a znode. The caller frees *ret in any case. */
-int inherit_choose(const char *path, const struct inherit_input *in, struct acl_list *ret);
 
 #endif

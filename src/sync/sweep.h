@@ -11,7 +11,7 @@
 #ifndef SYNC_SWEEP_H
 #define SYNC_SWEEP_H
 
-#include "inherit_acl.h"
+#include "znodes/inherit_acl.h"
 
 struct sync;
 struct sync_tree;

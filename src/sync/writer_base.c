@@ -7,7 +7,7 @@
 #include "base/str.h"
 #include "client/inside.h"
 #include "identity.h"
-#include "sync/inherit_path.h"
+#include "znodes/inherit_path.h"
 #include "znodes/acl_writers.h"
 
 /* ---- parents ---- */

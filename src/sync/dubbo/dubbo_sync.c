@@ -14,7 +14,7 @@
 #include "inherit.h"
 #include "lag.h"
 #include "sync/dubbo_url.h"
-#include "sync/inherit_path.h"
+#include "znodes/inherit_path.h"
 
 enum {
     BATCH_OPS = 128,

@@ -103,6 +103,25 @@ def site_fixture(build_dir, server, tmp_path):
         yield site
 
 
+@pytest.mark.parametrize("path", ["/services/web", "/services/shop/web"])
+def test_a_stranger_can_neither_redirect_nor_join_a_name_below_a_closed_znode(site, path):
+    site.zk.create("/services", acl=closed(read=True))
+    site.member(OWNER, path=path)
+    instance, = eventually(lambda: site.children(path))
+    assert HOST in quoll(site.build_dir, "get", "--zk", site.address, f"{path}/{instance}").stdout
+    for command in (["set", f"{path}/{instance}", "{}"], ["rm", f"{path}/{instance}"], ["create", f"{path}/other"]):
+        refused = quoll(site.build_dir, *command, "--zk", site.address, check=False)
+        assert "permission" in refused.stderr.lower(), refused.stderr
+
+
+@pytest.mark.parametrize("acl", [[make_acl("ip", "127.0.0.1", create=True, read=True)],
+                                 [make_acl("world", "anyone", create=True)]], ids=["by-address", "unreadable"])
+def test_an_anonymous_member_registers_where_it_may_only_create(site, acl):
+    site.zk.create("/services/web", acl=[*closed(), *acl], makepath=True)
+    site.member()
+    eventually(site.children)
+
+
 def test_a_member_withdraws_until_the_last_drain_ends(site):
     member = site.member(host=None)
     eventually(site.children)
@@ -209,15 +228,13 @@ def test_a_protected_registration_obeys_only_the_cluster_that_it_names(site):
     eventually(lambda: site.children() == ["default"])
 
 
-def test_a_missing_parent_is_open_even_below_a_closed_root(site):
+def test_a_new_name_below_a_closed_root_is_closed_and_ignores_an_open_registry(site):
     site.zk.create("/services", acl=closed(read=True))
     site.drain()
     member = site.member(OWNER, "--id=a")
-    member.says("\n/services/web/a\n")
-    assert member.said("drained: ") and not site.zk.exists("/services/web")
-    site.undo()
     eventually(site.children)
-    assert site.zk.get_acls("/services/web")[0] == [make_acl("world", "anyone", all=True)]
+    assert member.said("ignoring drain") and not member.said("drained: ")
+    assert set(site.zk.get_acls("/services/web")[0]) == set(closed(read=True))
 
 
 def test_the_log_level_applies_to_drains(site):

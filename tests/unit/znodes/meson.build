@@ -1,1 +1,1 @@
-names = ['acl_list', 'archive', 'archive_size', 'exclude', 'find_filter', 'protection']
+names = ['acl_list', 'archive', 'archive_size', 'exclude', 'find_filter', 'inherit_acl', 'protection']

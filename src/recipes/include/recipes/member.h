@@ -5,6 +5,7 @@
  * Sessions   After an outage, the servers may still have a session that the client has given up. Its znode is replaced in
  *            one transaction, so that the member stays listed. A delete cannot name the owner: a stranger that takes the
  *            id within that round trip loses it again, and waits.
+ * ACL        The znode and its missing parents are as closed as the closest znode above them (znodes/inherit_acl.h).
  * Threading  The client's loop.
  * Ownership  A member ends with its client at the latest. Its last news say so. */
 #ifndef RECIPES_MEMBER_H

@@ -1,5 +1,5 @@
 /* inherit_acl.c - see inherit_acl.h. */
-#include "inherit_acl.h"
+#include "znodes/inherit_acl.h"
 
 #include "client/inside.h"
 
@@ -29,7 +29,7 @@ static bool hides_other_identities(const struct acl_list *parent)
     return parent->len == 0 || hidden > (visible_creator ? 0 : 1);
 }
 
-/* Sync must be able to update and delete its znode, but does not know which entry of the parent is its own. */
+/* The creator must be able to update and delete its znode, but does not know which entry of the parent is its own. */
 static void keep_creator_access(const struct inherit_input *in, struct acl_list *ret)
 {
     bool certain = in->parent->len > 0;

@@ -1,10 +1,39 @@
-/* inherit_path.c - see sync/inherit_path.h. It reads ACLs upwards until a znode exists. From there on downwards, it
+/* inherit_path.c - see znodes/inherit_path.h. It reads ACLs upwards until a znode exists. From there on downwards, it
  * creates a znode and reads the ACL that the server has stored. */
-#include "sync/inherit_path.h"
+#include "znodes/inherit_path.h"
 
+#include "base/log.h"
 #include "base/str.h"
+#include "client/inside.h"
 #include "client/unrooted.h"
-#include "inherit.h"
+
+#include <stdatomic.h>
+
+static bool acl_has_creator(const struct acl_list *acl)
+{
+    int32_t perms = 0;
+
+    for (size_t i = 0; i < acl->len; i++)
+        perms |= acl->items[i].perms;
+    return (perms & QUOLL_PERM_CREATE) != 0;
+}
+
+/* The warning is logged once in the life of the process: it would apply to every znode of a tree. */
+int inherit_choose(const char *path, const struct inherit_input *in, struct acl_list *ret)
+{
+    static atomic_bool told;
+    bool complete = inherit_acl(in, ret);
+
+    if (in->anonymous && !acl_has_creator(ret))
+        return QUOLL_NO_AUTH; /* the parent's users are hidden: nobody could ever use or repair this znode */
+    if (!complete && !atomic_exchange(&told, true))
+        log_warn(
+            "acl",
+            "cannot copy the whole ACL of %.*s: the server hides other users' entries, so they cannot write in "
+            "new znodes below it, and everybody can read these. Grant this identity the admin permission (a) there",
+            (int)MAX(strrchr(path, '/') - path, 1), path);
+    return 0;
+}
 
 struct path_maker {
     char *path;             /* the server's */

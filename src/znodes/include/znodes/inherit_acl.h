@@ -1,16 +1,16 @@
-/* inherit_acl.h - the ACL of a new znode in a tree that sync shares with other programs. Pure.
+/* inherit_acl.h - the ACL of a new znode in a tree that several programs share. Pure.
  *
  * ZooKeeper checks only the ACL of a znode or of its direct parent, and passes no ACL on. One open znode therefore
  * opens a closed tree. A parent is "closed" if anonymous clients cannot create children in it. */
-#ifndef SYNC_INHERIT_ACL_H
-#define SYNC_INHERIT_ACL_H
+#ifndef ZNODES_INHERIT_ACL_H
+#define ZNODES_INHERIT_ACL_H
 
 #include "znodes/acl_list.h"
 
 enum inherit_kind {
     INHERIT_NOTHING, /* the znode gets the preferred ACL, whatever its parent has */
     INHERIT_SHARED,  /* other programs write in it: it gets the parent's ACL */
-    INHERIT_LEAF,    /* only sync writes it: if the preferred ACL is closed, it gets only the parent's readers */
+    INHERIT_LEAF,    /* only its creator writes it: if the preferred ACL is closed, it gets only the parent's readers */
     INHERIT_EXACT,   /* as INHERIT_SHARED, but also below an open parent */
 };
 

@@ -1,7 +1,7 @@
 /* The ACL of a new znode in a shared tree. */
 #include "unit.h"
 
-#include "inherit_acl.h"
+#include "znodes/inherit_acl.h"
 
 #define OPEN      "world:anyone:cdrwa"
 #define APP       "sasl:app:cdrwa"
