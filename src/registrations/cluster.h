@@ -39,7 +39,7 @@ void cluster_free(struct stored_cluster *k);
 int cluster_read_drains(struct stored_cluster *k);
 int cluster_read_syncs(struct stored_cluster *k);
 bool cluster_may_list(const struct stored_cluster *k); /* a sync that runs without registrations stores none */
-/* Reads all registered names anew, without aliases, and only their instances. None is concerned then. */
+/* Reads all registered names again, without aliases, and only their instances. None is concerned then. */
 int cluster_scan(struct stored_cluster *k);
 /* Adds a name to `names`, and to `all` unless it is there. full: "web.zookeeper". */
 struct stored_name *cluster_concern(struct stored_cluster *k, const char *full);

@@ -512,7 +512,7 @@ static void plan_add_item(struct rule_plan *plan, const struct provider_url *p)
 
     if (is_own)
         (void)member_need(plan->own, p->address);
-    /* Whoever may register in another tree must not set the weight of this tree's providers. */
+    /* A client of another tree must not set the weight of this tree's providers. */
     bool may_set = is_own || !json_object_get(plan->own, p->address);
     if (!is_ruled && may_set && (!item || p->weight > json_integer_value(json_array_get(item, 0))))
         json_object_set_new(plan->items, p->address, json_pack("[I,s]", (json_int_t)p->weight, ""));

@@ -5,7 +5,7 @@
  *   (with `protect` or protect_if_open, gate.h comes between cluster and candidates, once)
  *   parents -> ACL -> cluster -> candidates -> (another cluster's registry, or no source: take ours away; wait)
  *                                           -> (none of them ours: enrol -> candidates)
- *                                           -> (ours is first, but another has the recorded flags: enrol anew)
+ *                                           -> (ours is first, but another has the recorded flags: enrol again)
  *                                           -> (ours is first: mark the cluster -> read the epoch -> claim it: active)
  *                                           -> (another is before ours: remove those that are dead; wait)
  *
