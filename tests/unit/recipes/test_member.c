@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "client/inside.h"
 #include "recipes/member.h"
+#include "znodes/inherit_path.h"
 
 enum { OURS = 7, NEXT = 8, STRANGER = 9 }; /* sessions */
 
@@ -20,7 +21,8 @@ static void *done_data;
 static quoll_watch_fn watch;
 static void *watch_data;
 static bool full;
-static bool over; /* the client takes no requests */
+static int group_err; /* the answer to a read of its ACL */
+static bool over;     /* the client takes no requests */
 
 /* ---- a client ---- */
 
@@ -71,7 +73,17 @@ int quoll_multi(quoll_client *c, const struct quoll_op *ops, size_t count, quoll
     return ask("replace ", ops[1].value, ops[1].len, f, data);
 }
 
-int quoll_ensure_path(quoll_client *c, const char *path, quoll_done_fn f, void *data)
+/* Answered at once, because it always precedes the answer to `exists`. */
+int quoll_get_acl(quoll_client *c, const char *path, quoll_done_fn f, void *data)
+{
+    static const struct quoll_acl open = { QUOLL_PERM_ALL, "world", "anyone" };
+
+    assert_string_equal(path, "/group");
+    f(c, &(struct quoll_result){ .err = group_err, .acls = &open, .acl_count = 1 }, data);
+    return 0;
+}
+
+int inherit_ensure_path(quoll_client *c, const char *path, quoll_done_fn f, void *data)
 {
     return ask("ensure ", path, strlen(path), f, data);
 }
@@ -147,6 +159,7 @@ static int begin(void **state)
     list_init(&listeners);
     session = OURS;
     over = false;
+    group_err = 0;
     asked[0] = news[0] = 0;
     member = member_open(NULL, "/group/a", "1", 1, on_news, NULL);
     return 0;
@@ -177,8 +190,23 @@ static int end(void **state)
 static void test_first_of_its_group(void **state)
 {
     answer("exists", QUOLL_NO_NODE, 0);
-    answer("create 1", QUOLL_NO_NODE, 0);
+    group_err = QUOLL_NO_NODE;
+    answer("create 1", QUOLL_NO_NODE, 0); /* the group has just been deleted */
+    answer("exists", QUOLL_NO_NODE, 0);
+    group_err = 0;
     answer("ensure /group", 0, 0);
+    join();
+}
+
+static void test_nothing_is_created_while_the_acl_of_the_group_is_unknown(void **state)
+{
+    join();
+    group_err = QUOLL_THROTTLED;
+    event(QUOLL_EVENT_DELETED);
+    answer("exists", QUOLL_NO_NODE, 0);
+    expect_news("failed");
+    group_err = 0;
+    listener()->wake(listener());
     join();
 }
 
@@ -343,6 +371,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_first_of_its_group, begin, end),
+        cmocka_unit_test_setup_teardown(test_nothing_is_created_while_the_acl_of_the_group_is_unknown, begin, end),
         cmocka_unit_test_setup_teardown(test_value_changes, begin, end),
         cmocka_unit_test_setup_teardown(test_answer_is_lost, begin, end),
         cmocka_unit_test_setup_teardown(test_next_session, begin, end),
