@@ -112,6 +112,15 @@ def test_every_provider_has_an_item_until_the_last_rule_ends(site):
     eventually(lambda: site.zk.get_children(PARENT) == [])
 
 
+def test_an_address_with_several_urls_keeps_their_highest_weight(site):
+    for address, weights in (C, (7, 9)), (D, (9, 7)):
+        for application, weight in zip(("one", "two"), weights):
+            site.register(address, application, query=f"&version=1&group=eu&weight={weight}")
+    site.rules({A: 5})
+    site.sync()
+    site.expect({A: 5, B: 100, C: 9, D: 9})
+
+
 def test_an_item_outlasts_its_provider_and_sync_but_not_its_rule(site):
     site.rules({A: 0, B: 50})
     sync = site.sync()

@@ -89,6 +89,7 @@ static void test_an_invalid_record_leaves_the_drains_as_they_are(void **state)
         assert_int_equal(drains_decode("a", buf_str(records[i]), &all), RC_MALFORMED);
         assert_int_equal(drain_port(all.items), 65535);
     }
+    assert_int_equal(drains_decode("", buf_str("{\"schema\":1,\"drains\":[{\"target\":\"a\"}]}"), &all), RC_MALFORMED);
     rules_clear(&all);
 }
 

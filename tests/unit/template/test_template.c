@@ -169,6 +169,7 @@ static void test_a_name_below_min_keeps_its_last_list_without_what_is_taken_out(
         data.drains = steps[i].drained;
         render_lists(&data, "{{ join(service('held.shop', {min = 2}), ' ') }}", text, sizeof(text), &lists);
         assert_string_equal(text, steps[i].expected);
+        assert_non_null(strstr(lists.encoded, "held.shop")); /* an empty list too */
     }
     template_lists_done(&lists);
 }
