@@ -185,7 +185,7 @@ void help_overview(struct wr *out, size_t width)
     help_text(out,
               "\nRun 'quoll COMMAND --help' for the flags and examples of a command. To get started:\n"
               "  quoll up --registrations curator &\n"
-              "  quoll member /services/web --port 8000 -- sleep 600 &\n"
+              "  quoll member /services/web --port 8000 &\n"
               "  sleep 2; quoll resolve web.zookeeper",
               width);
 }

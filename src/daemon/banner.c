@@ -175,7 +175,7 @@ static void banner_print_member(struct wr *w, const char *program, const char *g
 
     wr_printf(w, "  %s member ", program);
     escape_shell(w, buf_str(path));
-    wr_printf(w, " --port 8000%s -- sleep 600 &\n", zk);
+    wr_printf(w, " --port 8000%s &\n", zk);
     free(path);
 }
 

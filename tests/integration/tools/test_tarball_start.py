@@ -128,7 +128,8 @@ def test_the_banner_of_many_port_mappings(shell):
 
 def test_the_advice_of_common_errors(shell):
     values = {"DIR": "data", "FILE": "backup", "PATH": "/app/a", "VALUE": "v", "ROOT": "/config/app", "KEY": "k",
-              "NAME": "web", "PORT": "8000", "COMMAND": "sleep 600", "SERVICE": "web", "NAMESPACE": "zookeeper"}
+              "NAME": "web", "PORT": "8000", "COMMAND": "python3 -m http.server 8000", "SERVICE": "web",
+              "NAMESPACE": "zookeeper"}
 
     def advice(mistake, pattern=r"'(quoll [^']*)'"):
         status, text = shell.run(f"quoll {mistake}")
