@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 #include <unistd.h>
 
+#include "base/route.h"
 #include "lock/port_probe.h"
 
 static int lowest_free_descriptor(void)
@@ -30,6 +31,7 @@ static void test_probing_a_closed_port_leaks_no_descriptor(void **state)
     assert_int_equal(listen(program, 1), 0);
     assert_true(port_probe_is_open(probe, "127.0.0.1"));
     port_probe_free(probe);
+    assert_true(route_is_local("127.0.0.1")); /* the probe asks this about other addresses */
     assert_int_equal(lowest_free_descriptor(), before);
     close(program);
 }
