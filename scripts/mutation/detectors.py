@@ -129,7 +129,8 @@ class IntegrationTest(FileTest):
     def failure(self, programs: Programs) -> str | None:
         """Only one program has the mutant. The test finds all others through links to the build directory."""
         folder = programs.folder
-        complete(folder, programs.path(self.program).relative_to(folder))
+        target = (BUILD / self.program).resolve().relative_to(BUILD.resolve())  # a library's name has its version
+        complete(folder, programs.path(str(target)).relative_to(folder))
         done = run(["env", f"QUOLL_BUILD={folder}", sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-qx",
                     "--tb=short", "-rfEs", "--color=no", str(self)], TOP)
         summary = pytest_summary(done.output)

@@ -348,9 +348,11 @@ static void test_nothing_is_swept_without_the_flag(void **state)
 {
     rig_begin();
     fake_zk_plant(WEB "/self", OPEN_ACL, true);
+    fake_zk.trap = (struct fake_trap){ "getAcl " WEB "/self", QUOLL_THROTTLED };
     rig_start((struct sync_options){ 0 }, "uid");
     rig_run_unchanged();
     assert_deleted("");
+    assert_non_null(fake_zk.trap.request); /* nothing has looked at it */
     rig_end();
 }
 
