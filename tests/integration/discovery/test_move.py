@@ -4,7 +4,7 @@ import socket
 import urllib.parse
 
 import pytest
-from kazoo.security import make_acl, make_digest_acl
+from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
 
 from compat.freeze import built
 from compat.frozen import LAST_RELEASE
@@ -268,12 +268,29 @@ def test_the_share_that_curator_and_spring_give_is_reported(site):
     eventually(lambda: "no pods joined: web.shop" in site.weight().stderr)
 
 
-def test_a_join_waits_for_a_sync_that_has_just_started(site):
+def start_sync_of_manifests(site):
     """Sync lists a Service at once, but takes a new directory of manifests for complete only after 3 s."""
     sync = site.enter_context(QuollProcess(site.build_dir, "sync", "--zk", site.address, "--registrations=curator",
                                            "--manifests", TOP / "examples/shop"))
     eventually(lambda: site.zk.exists(f"{REGISTRY}/shop/cart") and site.weight().returncode == 0, what=sync.log_tail)
+
+
+def test_a_join_waits_for_a_sync_that_has_just_started(site):
+    start_sync_of_manifests(site)
     assert "127.0.0.2:8080" in site.change("cart.shop", 100).stdout
+
+
+def test_a_join_fails_if_a_sync_that_has_just_started_cannot_write_the_pods(site):
+    start_sync_of_manifests(site)
+    site.expect({A: 100, B: 100})
+    service = f"{REGISTRY}/zookeeper/web"
+    closed = [service, *(f"{service}/{child}" for child in site.zk.get_children(service))]
+    for path in closed:
+        site.zk.set_acls(path, [make_acl("world", "anyone", read=True, admin=True)])
+    assert "not applied yet" in site.change("cart.shop", 100, "--wait=8s", status=1).stderr
+    for path in closed:
+        site.zk.set_acls(path, OPEN_ACL_UNSAFE)
+    assert "127.0.0.2:8080" in site.change("cart.shop", 50).stdout  # a change ends sync's pause after a refused write
 
 
 def test_a_share_is_reported_only_if_it_differs_by_more_than_two_points(site):

@@ -16,6 +16,7 @@ struct name_status {
     char *original;
     struct strs joined, left; /* the paths of Services; those that were joined since it was last written */
     bool is_writing;
+    bool owes_pods;     /* a join has waited for sync to learn its pods, and they are not stored yet */
     uint64_t opened_at; /* the number of edits when it entered `open` */
 };
 
@@ -62,12 +63,24 @@ static struct name_status *status_open_name(struct status_writer *w, const char 
     return n;
 }
 
+static bool status_awaits_pods(const struct name_status *n)
+{
+    FINDINGS_EACH(f, &n->findings)
+    {
+        if (f->code == FINDING_PODS_UNKNOWN)
+            return true;
+    }
+    return false;
+}
+
 void status_note_look(struct status_writer *w, const char *name, struct name_outcome outcome)
 {
     struct name_status *n = status_open_name(w, name);
+    bool has_waited = n->owes_pods || status_awaits_pods(n);
 
     findings_done(&n->findings);
     n->findings = outcome.findings;
+    n->owes_pods = has_waited && !status_awaits_pods(n);
     n->is_writing = outcome.is_writing;
     free(n->original);
     n->original = x_strdup(outcome.original);
@@ -183,9 +196,13 @@ static bool status_plan_name(struct status_writer *w, struct status_batch *b, co
     char *path = x_asprintf("%s/%s", w->dir, name);
     bool is_pending;
     char *text = status_name_text(w, name, n, &is_pending);
-    bool is_written = status_plan_znode(w, b, path, text) && !is_pending && status_outputs_are_written(w, name, n);
+    bool has_outputs = !is_pending && status_outputs_are_written(w, name, n);
 
-    if (!is_written && n->opened_at < w->edits)
+    if (has_outputs)
+        n->owes_pods = false;
+    /* The stored finding keeps the join's command waiting, so it must outlast the write of the pods. */
+    bool is_written = !n->owes_pods && status_plan_znode(w, b, path, text) && has_outputs;
+    if (!is_written && (n->opened_at < w->edits || n->owes_pods))
         VEC_PUSH(&b->pending, x_strdup(n->original ? n->original : name));
     if (is_written)
         strs_done(&n->left);
