@@ -89,13 +89,21 @@ static int textfile_put_converted(struct text_decoder *d, struct buf raw, const 
     return rc;
 }
 
+/* `echo key=value >>FILE` on a file from Windows adds bytes that are valid UTF-16, so the line would be lost.
+ * The letters U+0A00 to U+0AFF also end with the byte of a newline, but follow each other or a character of Latin-1. */
+static bool ends_with_ascii_line(struct buf utf16le)
+{
+    const uint8_t *end = utf16le.p + utf16le.n;
+
+    return utf16le.n > 4 && end[-1] == '\n' && end[-3] != '\n' && end[-3] != 0;
+}
+
 int textfile_decode(struct buf raw, unsigned flags, struct textfile *ret, struct failure *err)
 {
     enum textfile_encoding encoding = textfile_encoding(raw);
     bool marked = encoding != TEXTFILE_UTF8 || (raw.n >= 3 && memcmp(raw.p, "\xef\xbb\xbf", 3) == 0);
 
-    /* `echo key=value >>FILE` on a file from Windows adds bytes that are valid UTF-16, so the line would be lost. */
-    if (encoding == TEXTFILE_UTF16LE && raw.p[raw.n - 1] == '\n')
+    if (encoding == TEXTFILE_UTF16LE && ends_with_ascii_line(raw))
         return failure_set(err, RC_MALFORMED,
                            "the file is UTF-16, but ends with a line in another encoding; save the file as UTF-8, and "
                            "enter that line again");

@@ -56,6 +56,10 @@ static void test_flags_choose_what_happens_to_odd_bytes(void **state)
         { BYTES("\xff\xfe\n\0\x3d\xd8x\0"), 0, RC_MALFORMED, "invalid UTF-16 in line 2; save the file as UTF-8" },
         { BYTES("\xff\xfex\0\n\0k=v\n"), TEXTFILE_PROPERTIES, RC_MALFORMED,
           "the file is UTF-16, but ends with a line in another encoding; save the file as UTF-8, and enter that line again" },
+        /* Gurmukhi and Gujarati letters also end with the byte of a newline. */
+        { BYTES("\xff\xfe\x97\n"), 0, 0, "\xe0\xaa\x97" },
+        { BYTES("\xff\xfex\0\x97\n"), 0, 0, "x\xe0\xaa\x97" },
+        { BYTES("\xff\xfe\x97\n\x97\n"), 0, 0, "\xe0\xaa\x97\xe0\xaa\x97" },
         { BYTES("\xff\xfe\0\0x\0\0\0"), 0, RC_MALFORMED, "line 1 " HAS_NUL },
         { BYTES("x\0\n\0"), TEXTFILE_REPLACE, RC_MALFORMED, "line 1 " HAS_NUL },
         { BYTES("\0x\0\n"), 0, RC_MALFORMED, "line 1 " HAS_NUL },
