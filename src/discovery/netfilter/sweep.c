@@ -2,6 +2,7 @@
 #include "sweep.h"
 
 #include "base/log.h"
+#include "base/thread_pool.h"
 #include "conntrack.h"
 
 #define AGAIN_MS 1000
@@ -70,8 +71,7 @@ static void sweep_run(struct nf_sweep *s, struct nf_stale *what, bool last)
     nf_stale_move(&s->searched, what);
     s->running = true;
     s->last = last;
-    int rc = uv_queue_work(s->loop, &s->work, sweep_search, sweep_searched);
-    ASSERT(rc == 0);
+    thread_pool_queue(s->loop, &s->work, sweep_search, sweep_searched);
 }
 
 static void sweep_again(uv_timer_t *t)

@@ -2,6 +2,7 @@
 #include <strings.h>
 
 #include "base/percent.h"
+#include "base/thread_pool.h"
 #include "http_internal.h"
 
 enum { CONNECTIONS_MAX = 64, AGAIN_MS = 10 };
@@ -265,8 +266,7 @@ static void pages_on_body(struct http_call *call, int rc)
     if (x->res.stream.read)
         return;
     call->server->waiting_count++;
-    rc = uv_queue_work(call->server->loop, &x->work, exchange_wait, exchange_waited);
-    ASSERT(rc == 0);
+    thread_pool_queue(call->server->loop, &x->work, exchange_wait, exchange_waited);
 }
 
 /* A page may wait for seconds, and there are few threads. So a request that no thread has yet is canceled. */

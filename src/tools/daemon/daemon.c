@@ -225,6 +225,7 @@ static void cancel_restart(uv_signal_t *s, int number)
 {
     struct daemon *d = s->data;
 
+    log_info("main", "stopping: received %s", number == SIGINT ? "SIGINT" : "SIGTERM");
     d->restarts = false;
 }
 

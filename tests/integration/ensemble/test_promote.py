@@ -1,13 +1,16 @@
 """`quoll ensemble promote` turns trial observers into an ensemble, and keeps every acknowledged write and session."""
 import contextlib
+import pathlib
 import re
 import shutil
+import signal
 import socket
 import subprocess
 
 import pytest
 
 from harness import netlab, quorum_sasl
+from harness.adminhttp import OPEN, fetch
 from harness.clients import Load, close, connect
 from harness.gate import Gate
 from harness.pki import Pki
@@ -191,6 +194,22 @@ def test_sigterm_during_the_restart_stops_the_server(build_dir, stallable):
             finally:
                 command.kill()
         assert server.process.returncode == 0 and server.myid in move.marked()
+
+
+def blocks_sigterm(thread):
+    mask = re.search(r"^SigBlk:\s+(\w+)", (thread / "status").read_text(), re.M)[1]
+    return bool(int(mask, 16) >> (signal.SIGTERM - 1) & 1)
+
+
+def test_the_threads_of_the_admin_server_leave_sigterm_to_the_restarted_program(build_dir):
+    """They still run at the restart, when the signal has no handler and would kill the process."""
+    port = free_port()
+    with Ensemble(build_dir, "q", {**OPEN, "admin.serverPort": port}) as ensemble:
+        threads = pathlib.Path(f"/proc/{ensemble.servers[0].process.pid}/task")
+        before = set(threads.iterdir())
+        assert fetch(port, "/commands/leader")[0] == 200
+        started_since = set(threads.iterdir()) - before
+        assert started_since and all(map(blocks_sigterm, started_since))
 
 
 def test_nobody_serves_without_the_only_observer_that_has_a_write(build_dir):

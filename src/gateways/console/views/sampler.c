@@ -2,6 +2,7 @@
 #include "sampler.h"
 
 #include "base/clock.h"
+#include "base/thread_pool.h"
 #include "survey/survey.h"
 
 enum {
@@ -244,7 +245,7 @@ static void sampler_advance(struct sampler *s)
     s->step = step;
     s->busy = step.sample || step.list_sessions || step.close;
     if (s->busy)
-        uv_queue_work(s->ctx->loop, &s->work, sampler_work, sampler_on_worked);
+        thread_pool_queue(s->ctx->loop, &s->work, sampler_work, sampler_on_worked);
     else if (s->closed)
         uv_close((uv_handle_t *)&s->timer, sampler_on_closed);
     else if (wanted)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/thread_pool.h"
 #include "screen.h"
 #include "survey_text.h"
 #include "zk.h"
@@ -143,7 +144,7 @@ static void top_on_timer(uv_timer_t *timer)
 {
     struct top *t = timer->loop->data;
 
-    (void)uv_queue_work(&t->loop, &t->work, top_survey, top_on_report); /* fails only without a callback */
+    thread_pool_queue(&t->loop, &t->work, top_survey, top_on_report);
 }
 
 static void top_on_key(uv_poll_t *poll, int status, int events)
