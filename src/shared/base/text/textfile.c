@@ -95,7 +95,11 @@ static bool ends_with_ascii_line(struct buf utf16le)
 {
     const uint8_t *end = utf16le.p + utf16le.n;
 
-    return utf16le.n > 4 && end[-1] == '\n' && end[-3] != '\n' && end[-3] != 0;
+    if (utf16le.n <= 4 || end[-1] != '\n')
+        return false;
+    if (end[-2] == '\n' || end[-2] == '\r') /* a blank line, or CR LF */
+        return true;
+    return end[-3] != '\n' && end[-3] != 0;
 }
 
 int textfile_decode(struct buf raw, unsigned flags, struct textfile *ret, struct failure *err)

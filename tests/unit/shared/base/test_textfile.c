@@ -9,6 +9,8 @@
 
 #define HAS_NUL \
     "contains a NUL byte: the file is binary, UTF-32, or UTF-16 without a byte order mark; save the file as UTF-8"
+#define HAS_ASCII_LINE \
+    "the file is UTF-16, but ends with a line in another encoding; save the file as UTF-8, and enter that line again"
 
 static void test_every_encoding_gives_the_same_text(void **state)
 {
@@ -54,8 +56,9 @@ static void test_flags_choose_what_happens_to_odd_bytes(void **state)
           "invalid UTF-8 in line 1; save the file as UTF-8" },
         { BYTES("\xff\xfex\0y"), 0, RC_MALFORMED, "invalid UTF-16 in line 1; save the file as UTF-8" },
         { BYTES("\xff\xfe\n\0\x3d\xd8x\0"), 0, RC_MALFORMED, "invalid UTF-16 in line 2; save the file as UTF-8" },
-        { BYTES("\xff\xfex\0\n\0k=v\n"), TEXTFILE_PROPERTIES, RC_MALFORMED,
-          "the file is UTF-16, but ends with a line in another encoding; save the file as UTF-8, and enter that line again" },
+        { BYTES("\xff\xfex\0\n\0k=v\n"), TEXTFILE_PROPERTIES, RC_MALFORMED, HAS_ASCII_LINE },
+        { BYTES("\xff\xfex\0\n\0k=v\n\n\n"), TEXTFILE_PROPERTIES, RC_MALFORMED, HAS_ASCII_LINE },
+        { BYTES("\xff\xfex\0\n\0k=vv\r\n\r\n"), TEXTFILE_PROPERTIES, RC_MALFORMED, HAS_ASCII_LINE },
         /* Gurmukhi and Gujarati letters also end with the byte of a newline. */
         { BYTES("\xff\xfe\x97\n"), 0, 0, "\xe0\xaa\x97" },
         { BYTES("\xff\xfex\0\x97\n"), 0, 0, "x\xe0\xaa\x97" },
