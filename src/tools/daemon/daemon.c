@@ -187,6 +187,11 @@ static void daemon_may_end(void *data)
     daemon_stop(data);
 }
 
+static void log_stop_signal(int number)
+{
+    log_info("main", "stopping: received %s", number == SIGINT ? "SIGINT" : "SIGTERM");
+}
+
 static void daemon_on_signal(uv_signal_t *s, int number)
 {
     struct daemon *d = s->data;
@@ -194,7 +199,7 @@ static void daemon_on_signal(uv_signal_t *s, int number)
         return;
     if (number == SIGTERM && handover_drains())
         return;
-    log_info("main", "stopping: received %s", number == SIGINT ? "SIGINT" : "SIGTERM");
+    log_stop_signal(number);
     supervisor_tell("STOPPING=1");
     d->restarts = false;
     if (d->parts.membership && d->parts.server && !d->leaving) {
@@ -225,7 +230,7 @@ static void cancel_restart(uv_signal_t *s, int number)
 {
     struct daemon *d = s->data;
 
-    log_info("main", "stopping: received %s", number == SIGINT ? "SIGINT" : "SIGTERM");
+    log_stop_signal(number);
     d->restarts = false;
 }
 
