@@ -434,6 +434,11 @@ static size_t conn_request(struct net *n, struct conn *c, struct buf frame, size
         conn_close(n, c, "this server is empty and waits to bootstrap");
         return len;
     }
+    if (UNLIKELY(c->may_log_in) && q.op != ZK_OP_SASL) {
+        conn_end_login(n, c);
+        if (c->state != CONN_OPEN)
+            return 0;
+    }
     if (UNLIKELY(4 + frame.n < len) && c->sent.len > 0)
         return 0; /* only a complete request can be queued */
     bool is_inquiry = UNLIKELY(conn_is_inquiry(n, &q));
@@ -626,11 +631,11 @@ void conn_deliver(struct net *n, const struct outbox_item *it, const uint8_t *by
         lease_revoke(&c->lease);
         conn_depart(n, c,
                     "this server lost contact with its leader or quorum, or the session moved or was being closed");
-        conn_close_after_flush(n, c);
+        conn_dismiss(n, c);
         break;
     case OUT_SHED:
         conn_depart(n, c, "an operator ran shed_connections");
-        conn_close_after_flush(n, c);
+        conn_dismiss(n, c);
         break;
     }
 }

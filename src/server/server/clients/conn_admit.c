@@ -140,6 +140,7 @@ void conn_session(struct net *n, struct conn *c, const struct outbox_item *it, c
     c->encrypted = c->tls != NULL;
     c->session_id = it->zxid;
     c->timeout_ms = it->op;
+    c->may_log_in = n->s->logins != NULL;
     lease_begin(&n->leases, &c->lease, it->zxid, it->kind == OUT_SESSION_READ_ONLY ? 0 : it->op, c->requested_ms);
     conn_enter(n, c, CONN_OPEN);
     c->blocked = false;
@@ -147,6 +148,23 @@ void conn_session(struct net *n, struct conn *c, const struct outbox_item *it, c
 }
 
 /* ---- authentication ---- */
+
+/* Apache ZooKeeper reports a wrong password by closing the connection. If kazoo loses one between the ConnectResponse
+ * and the end of its SASL exchange, it therefore never reconnects, and its session expires. */
+void conn_dismiss(struct net *n, struct conn *c)
+{
+    if (!c->may_log_in)
+        conn_close_after_flush(n, c);
+    else if (c->dismissed_ms == 0)
+        c->dismissed_ms = n->now_us / 1000;
+}
+
+void conn_end_login(struct net *n, struct conn *c)
+{
+    c->may_log_in = false;
+    if (c->dismissed_ms != 0)
+        conn_close_after_flush(n, c);
+}
 
 static bool is_sasl_super(const struct server_config *cfg, const char *user)
 {
@@ -179,8 +197,10 @@ static int32_t conn_sasl(struct net *n, struct conn *c, const struct client_requ
                  "SASL authentication succeeded: client %s is %s%s", c->peer, s.user, s.is_super ? " (superuser)" : "");
     }
     int32_t err = client_sasl_answer(&c->out, q, &s, n->s->enforced, cfg->keep_sasl_failed, &c->watcher.ids);
-    if (result != LOGIN_MORE)
+    if (result != LOGIN_MORE) {
         login_end(c->login);
+        conn_end_login(n, c);
+    }
     return err;
 }
 

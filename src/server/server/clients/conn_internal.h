@@ -94,6 +94,8 @@ void conn_connect(struct net *n, struct conn *c, struct buf frame);
 /* The core thread's answer to conn_connect. */
 void conn_session(struct net *n, struct conn *c, const struct outbox_item *it, const uint8_t *passwd);
 void conn_auth(struct net *n, struct conn *c, const struct client_request *q);
+/* The SASL exchange is over, or the client does without one. A dismissed connection closes now. */
+void conn_end_login(struct net *n, struct conn *c);
 bool conn_is_probe_request(const struct client_request *q); /* all that a provisional role answers */
 void conn_refuse_stranger(struct net *n, struct conn *c, const struct client_request *q);
 

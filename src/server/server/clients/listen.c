@@ -275,6 +275,12 @@ static void listener_close(struct listener *l)
     atomic_store(&l->port, -1);
 }
 
+void listen_end(struct server *s)
+{
+    for (size_t i = 0; i < s->listeners.len; i++)
+        listener_close(&s->listeners.items[i]);
+}
+
 static void close_client_port(struct server *s, enum client_port port)
 {
     for (size_t i = 0; i < s->listeners.len; i++) {

@@ -409,6 +409,8 @@ static void net_sweep(struct net *n)
         } else if (c->state == CONN_NEW && age >= n->s->cfg->sessionless_timeout_ms) {
             stats_add(&n->stats, CTR_SESSIONLESS_EXPIRED, 1);
             conn_close(n, c, NULL);
+        } else if (c->state == CONN_OPEN && c->dismissed_ms != 0 && now - c->dismissed_ms >= DISMISS_MS) {
+            conn_close(n, c, NULL);
         } else if (c->state == CONN_OPEN && tls_only && !c->tls) {
             conn_close(n, c, "a reconfiguration removed the plaintext port; the client must use TLS");
         } else if (c->tls && tls_is_withdrawn(c->tls)) {
@@ -803,6 +805,38 @@ static void net_quiesce(struct net *n)
     waker_wake(&n->s->core_waker);
 }
 
+/* Returns whether a connection remains, for its SASL exchange. */
+static bool net_dismiss_all(struct net *n)
+{
+    bool remains = false;
+
+    for (size_t i = 0; i < n->slots.len; i++) {
+        struct conn *c = n->slots.items[i];
+
+        if (c && c->state == CONN_OPEN && c->may_log_in) {
+            lease_revoke(&c->lease);
+            conn_dismiss(n, c);
+            remains = true;
+        } else if (c) {
+            conn_close(n, c, NULL);
+        }
+    }
+    net_reap(n);
+    return remains;
+}
+
+/* The core thread has ended. */
+static void net_close_all(struct net *n)
+{
+    if (n->index == 0)
+        listen_end(n->s);
+    n->quiescent = false; /* the remaining connections are read again */
+    while (net_dismiss_all(n)) {
+        net_wait(n);
+        net_turn(n);
+    }
+}
+
 static void *net_main(void *arg)
 {
     struct net *n = arg;
@@ -825,10 +859,7 @@ static void *net_main(void *arg)
         if (stop == DRAINED)
             break;
     }
-    for (size_t i = 0; i < n->slots.len; i++)
-        if (n->slots.items[i])
-            conn_close(n, n->slots.items[i], NULL);
-    net_reap(n);
+    net_close_all(n);
     while (n->has_retired)
         net_sweep_watches(n);
     audit_flush(&n->audit);

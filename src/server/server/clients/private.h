@@ -30,6 +30,7 @@ enum {
     CONN_OUT_KEPT = 256 << 10,
     FAN_OUT_BATCH = 32, /* connections that are sent nothing but watch events in one turn */
     LINGER_MS = 1000,   /* how long a closed connection's peer has to close its side */
+    DISMISS_MS = 1000,  /* how long a dismissed client has to finish its SASL exchange */
 };
 
 /* ---- connections ---- */
@@ -122,6 +123,8 @@ struct conn {
     struct xid64_queue xids;
     struct conn_stats stats;
     struct login *login; /* by SASL; NULL: the client has not begun */
+    bool may_log_in;     /* it has sent nothing but SASL packets, and the exchange has not ended */
+    int64_t dismissed_ms; /* monotonic; 0: conn_dismiss has not put off its end */
     char peer[ADDR_TEXT_MAX];
     char peer_ip[ADDR_TEXT_MAX];
 };
@@ -236,6 +239,7 @@ bool net_watch_move(struct net *n, int fd); /* listen_move_resolved when it is r
 /* listen.c */
 void listen_take_move(struct net *n); /* net thread 0: carries it out */
 void listen_move_resolved(struct net *n);
+void listen_end(struct server *s); /* net thread 0: closes the client ports */
 /* conn*.c: what happens to one connection. All run on its net thread. */
 struct conn *conn_new(struct net *n, const struct accepted *a);
 void conn_receive(struct net *n, struct conn *c);   /* outside the read slot: one read from the socket */
@@ -245,6 +249,8 @@ void conn_deliver(struct net *n, const struct outbox_item *it, const uint8_t *by
 void conn_flush(struct net *n, struct conn *c);
 void conn_close(struct net *n, struct conn *c, const char *reason); /* now; reason (static) NULL: in good order */
 void conn_close_after_flush(struct net *n, struct conn *c);
+/* Sends the client to another server. If it may be in a SASL exchange, it stays open for nothing but that. */
+void conn_dismiss(struct net *n, struct conn *c);
 bool conn_is_abandoned(const struct conn *c);
 void conn_append_text(struct net *n, struct conn *c, struct buf text); /* a four-letter word's answer; then close */
 struct conn *net_find(struct net *n, uint64_t id);
