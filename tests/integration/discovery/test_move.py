@@ -1,5 +1,6 @@
 """A Service joins a registered name: the address that each reader gets, and what quoll weight says about it."""
 import json
+import shutil
 import socket
 import urllib.parse
 
@@ -268,10 +269,10 @@ def test_the_share_that_curator_and_spring_give_is_reported(site):
     eventually(lambda: "no pods joined: web.shop" in site.weight().stderr)
 
 
-def start_sync_of_manifests(site):
+def start_sync_of_manifests(site, manifests=TOP / "examples/shop"):
     """Sync lists a Service at once, but takes a new directory of manifests for complete only after 3 s."""
     sync = site.enter_context(QuollProcess(site.build_dir, "sync", "--zk", site.address, "--registrations=curator",
-                                           "--manifests", TOP / "examples/shop"))
+                                           "--manifests", manifests))
     eventually(lambda: site.zk.exists(f"{REGISTRY}/shop/cart") and site.weight().returncode == 0, what=sync.log_tail)
 
 
@@ -280,8 +281,17 @@ def test_a_join_waits_for_a_sync_that_has_just_started(site):
     assert "127.0.0.2:8080" in site.change("cart.shop", 100).stdout
 
 
-def test_a_join_fails_if_a_sync_that_has_just_started_cannot_write_the_pods(site):
-    start_sync_of_manifests(site)
+INVALID_SERVICE = {"apiVersion": "v1", "kind": "Service", "spec": {"clusterIP": "None", "ports": [{"port": 80}]},
+                   "metadata": {"name": "bad", "namespace": "shop", "annotations": {"quoll.dev/address": "nonsense"}}}
+
+
+@pytest.mark.parametrize("other_join_waits", (False, True), ids=("alone", "beside another"))
+def test_a_join_fails_if_a_sync_that_has_just_started_cannot_write_the_pods(site, tmp_path, other_join_waits):
+    manifests = shutil.copytree(TOP / "examples/shop", tmp_path / "manifests")
+    if other_join_waits:
+        (manifests / "bad.yaml").write_text(json.dumps(INVALID_SERVICE))
+        store_rule_of_0_8_0(site, "bad.shop", 10, True)
+    start_sync_of_manifests(site, manifests)
     site.expect({A: 100, B: 100})
     service = f"{REGISTRY}/zookeeper/web"
     closed = [service, *(f"{service}/{child}" for child in site.zk.get_children(service))]

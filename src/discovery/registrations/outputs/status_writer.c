@@ -63,11 +63,21 @@ static struct name_status *status_open_name(struct status_writer *w, const char 
     return n;
 }
 
-static bool status_awaits_pods(const struct name_status *n)
+static bool join_awaits_pods(const struct findings *all, const char *target)
 {
-    FINDINGS_EACH(f, &n->findings)
+    FINDINGS_EACH(f, all)
     {
-        if (f->code == FINDING_PODS_UNKNOWN)
+        if (f->code == FINDING_PODS_UNKNOWN && strcmp(f->rule, target) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool any_join_learned_pods(const struct findings *before, const struct findings *now)
+{
+    FINDINGS_EACH(f, before)
+    {
+        if (f->code == FINDING_PODS_UNKNOWN && !join_awaits_pods(now, f->rule))
             return true;
     }
     return false;
@@ -76,11 +86,10 @@ static bool status_awaits_pods(const struct name_status *n)
 void status_note_look(struct status_writer *w, const char *name, struct name_outcome outcome)
 {
     struct name_status *n = status_open_name(w, name);
-    bool has_waited = n->owes_pods || status_awaits_pods(n);
 
+    n->owes_pods |= any_join_learned_pods(&n->findings, &outcome.findings);
     findings_done(&n->findings);
     n->findings = outcome.findings;
-    n->owes_pods = has_waited && !status_awaits_pods(n);
     n->is_writing = outcome.is_writing;
     free(n->original);
     n->original = x_strdup(outcome.original);
