@@ -298,6 +298,8 @@ def test_a_join_fails_if_a_sync_that_has_just_started_cannot_write_the_pods(site
     for path in closed:
         site.zk.set_acls(path, [make_acl("world", "anyone", read=True, admin=True)])
     assert "not applied yet" in site.change("cart.shop", 100, "--wait=8s", status=1).stderr
+    findings = site.zk.get(f"{REGISTRY}/.status/web")[0]
+    assert b"no complete view of cart.shop" in findings, "the finding outlasts the write of the pods"
     for path in closed:
         site.zk.set_acls(path, OPEN_ACL_UNSAFE)
     assert "127.0.0.2:8080" in site.change("cart.shop", 50).stdout  # a change ends sync's pause after a refused write

@@ -29,17 +29,13 @@ def server_alone(build_dir, jaas):
         yield s
 
 
-def witness(s):
-    """A connection that is past its authentication, so the server closes it first."""
-    client = rawzk.RawClient(s.port)
-    client.children("/")
-    return client
-
-
 def begin_stop(s, _client=None):
-    first = witness(s)
+    """The server does not wait for a client that has finished its exchange, or that does without one."""
+    known, anonymous = rawzk.RawClient(s.port), rawzk.RawClient(s.port)
+    exchange(known, "ann", secret("ann"))
+    anonymous.children("/")
     s.process.send_signal(signal.SIGTERM)
-    assert is_closed(first)
+    assert is_closed(known) and is_closed(anonymous)
 
 
 def move_session(s, client):
