@@ -221,7 +221,8 @@ def test_28_the_guard_is_late(own_server, locks):
     with zk.Lock(PATH):
         p = locks(own_server.address, *T, "--", "echo", "runs")
         eventually(lambda: len(nodes(zk)) == 5, what="its nodes")
-        guard = children_of(children_of(p.process.pid)[0])[0]
+        stands_by = children_of(p.process.pid)[0]
+        guard = eventually(lambda: children_of(stands_by), what="the guard")[0]
         os.kill(guard, signal.SIGSTOP)
     eventually(lambda: "-lock-" in own_server.four_letter("wchp"), what="the holder, who watches its own node")
     time.sleep(2)  # 0.4 of the session's timeout is what the first confirmation allows
