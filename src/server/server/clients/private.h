@@ -122,8 +122,8 @@ struct conn {
     struct read_queue reads;
     struct xid64_queue xids;
     struct conn_stats stats;
-    struct login *login; /* by SASL; NULL: the client has not begun */
-    bool may_log_in;     /* it has sent nothing but SASL packets, and the exchange has not ended */
+    struct login *login;  /* by SASL; NULL: the client has not begun */
+    bool may_log_in;      /* it has sent nothing but SASL packets, and the exchange has not ended */
     int64_t dismissed_ms; /* monotonic; 0: conn_dismiss has not put off its end */
     char peer[ADDR_TEXT_MAX];
     char peer_ip[ADDR_TEXT_MAX];
