@@ -1,5 +1,5 @@
 apiVersion: v2
 name: quoll
 description: A ZooKeeper-compatible ensemble, and Kubernetes service discovery through it
-version: 0.9.0
-appVersion: "0.9.0"
+version: 0.10.0
+appVersion: "0.10.0"

@@ -15,19 +15,19 @@ x-ensemble: &ensemble
 
 services:
   zk1:
-    image: quoll:0.9.0-official
+    image: quoll:0.10.0-official
     <<: *server
     environment: {<<: *ensemble, ZOO_MY_ID: 1}
     ports: ["127.0.0.1:2181:2181"]
     volumes: ["zk1-data:/data", "zk1-datalog:/datalog"]
   zk2:
-    image: quoll:0.9.0-official
+    image: quoll:0.10.0-official
     <<: *server
     environment: {<<: *ensemble, ZOO_MY_ID: 2}
     ports: ["127.0.0.1:2182:2181"]
     volumes: ["zk2-data:/data", "zk2-datalog:/datalog"]
   zk3:
-    image: quoll:0.9.0-official
+    image: quoll:0.10.0-official
     <<: *server
     environment: {<<: *ensemble, ZOO_MY_ID: 3}
     ports: ["127.0.0.1:2183:2181"]
